@@ -13,8 +13,9 @@ Other terms:
 - *Detail*: the answer to a question that only the logs can settle, such as "w1" for "Which worker was paused?".
 - *Target time*: the time within which the trainee should complete a response, such as acknowledging the page.
 
-`engine` plans and runs the drill, `trainee` handles the trainee's commands, `scoring` grades the drill and `report`
-explains it. `lab` is the drill on a Raft cluster, and `servers` the one on real servers.
+`model` has the plan, the actions and the log. `engine` runs the drill, `trainee` and `prompt` show it to the trainee,
+`scoring` grades it, `saved` stores it and `report` explains it. `lab` is the drill on a Raft cluster, `servers` the one
+on real servers, and `launch` builds any of them.
 
 Saved drills keep the words of earlier faultline versions. Where a stored word differs from the name in the code, it
 appears only in a constant (such as `actions.Verb`) or in `msgspec.field(name=...)`.

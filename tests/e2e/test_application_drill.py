@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import cluster
-from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.loading.model import Setup
 from scenarios.drill.servers.own.baseline import measure_baseline
 from scenarios.drill.servers.own.calls import Kind, Route

@@ -19,7 +19,7 @@ TESTS = (
     "tests/cluster/user_systems/sim/runtimes/test_process.py::test_exit_is_reported_with_its_reason_and_last_output",
     "tests/cluster/user_systems/sim/runtimes/test_process.py::test_hung_thread_is_reported_with_its_stack",
     "tests/scenarios/incidents/convergence/test_gossip_storm_datagrams.py",
-    "tests/scenarios/drill/engine/test_attach.py",
+    "tests/scenarios/drill/launch/test_attach.py",
     "tests/scenarios/kit/test_proxy.py::test_reset_reaches_the_server_when_the_client_has_already_reset",
     "tests/tui/cli/drill/test_drill_join.py",
     "tests/tui/cli/test_input_lines.py",

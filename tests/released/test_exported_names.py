@@ -15,7 +15,7 @@ from cluster.debugger.claims import Tagged
 from cluster.telemetry.event_types.exported_names import exported_name
 from cluster.telemetry.events import Event
 from cluster.telemetry.tracing import turn_reports
-from scenarios.drill.report.saved_drill import SavedDrill, from_document
+from scenarios.drill.saved.saved_drill import SavedDrill, from_document
 from tests.released.json_keys import key_paths
 from tests.released.samples import FIRST, SECOND, copied
 from tui.cli import run

@@ -16,7 +16,7 @@ from cluster.lab.session.playback import Recording
 from cluster.net.framing import HEADER_BYTES
 from cluster.sim.repros import repro_format
 from cluster.storage import snapshot_files, wal
-from scenarios.drill.report import saved_drill
+from scenarios.drill.saved import saved_drill
 from scenarios.records import version as run_version
 from scenarios.verdict.verdicts import last_runs
 from tests.released.samples import FIRST, unpacked

@@ -20,12 +20,12 @@ from cluster.server_file.loading import load_server_file
 from cluster.user_systems.server_spec import dialect_of
 from cluster.user_systems.targets import kind_of
 from cluster.user_systems.workloads import WORKLOADS
-from scenarios.drill import effects
-from scenarios.drill.report import saved_drill
+from scenarios.drill.model.actions import parse_drill_script
+from scenarios.drill.saved import saved_drill
+from scenarios.drill.scoring import effects
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.loading.causes_file import read_causes_file
-from scenarios.drill.servers.loading.definition import load_server_drill
 from scenarios.drill.servers.planning import build_spec, plan_server_drill
-from scenarios.drill.trainee.actions import parse_drill_script
 from scenarios.packs.registry import REGISTRY
 from scenarios.talks.loading import load_talk
 from scenarios.talks.recorded import RecordedPerformance, find_rehearsed_talk, recording_path

@@ -9,10 +9,10 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.effects import served_share
-from scenarios.drill.engine.batch_result import SERVED_MIN
 from scenarios.drill.engine.incident_driver import spec_sections_omitted_in_baseline
-from scenarios.drill.scoring.ground_truth import matches_detail
+from scenarios.drill.model.batch_result import SERVED_MIN
+from scenarios.drill.model.ground_truth import matches_detail
+from scenarios.drill.scoring.effects import served_share
 from scenarios.drill.scoring.truth_resolver import TruthResolver, find_ground_truth
 from scenarios.records import Records
 from scenarios.spec.causes import cause_names, list_shared_innocent, parse_assignments, spec_for_cause

@@ -14,8 +14,8 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.engine.batch_result import SERVED_MIN
-from scenarios.drill.scoring.ground_truth import matches_detail
+from scenarios.drill.model.batch_result import SERVED_MIN
+from scenarios.drill.model.ground_truth import matches_detail
 from scenarios.drill.scoring.truth_resolver import find_ground_truth
 from scenarios.drill.trainee.observer import observe_run
 from scenarios.metamorphic import MetamorphicCase

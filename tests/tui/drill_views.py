@@ -10,15 +10,15 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.effects import Effects, Measurement
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.plan import plan_incident_drill
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import DrillAction, Verb, parse_action
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.plan import plan_incident_drill
 from scenarios.drill.report.history import score_and_save
-from scenarios.drill.scoring.ground_truth import GroundTruth
+from scenarios.drill.scoring.effects import Effects, Measurement
 from scenarios.drill.scoring.rubric import build_rubric
-from scenarios.drill.trainee.actions import DrillAction, Verb, parse_action
 from scenarios.drill.trainee.log_groups import group_lines
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 from scenarios.drill.trainee.observer import RunObserver

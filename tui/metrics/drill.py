@@ -12,11 +12,11 @@ from contextlib import asynccontextmanager
 from typing import Final
 
 from scenarios.drill.engine.alerting import list_alerts
-from scenarios.drill.engine.batch_states import observed_batches
 from scenarios.drill.engine.session import DrillSession
 from scenarios.drill.lab.observer import CLIENT_LATENCY, DISK_LATENCY, PEER_RTT, REPLICATION_LAG
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.prompt.batch_states import observed_batches
 from scenarios.drill.scoring.impact_units import ImpactMeter
-from scenarios.drill.trainee.actions import Verb
 from scenarios.drill.trainee.observations import ATTEMPTS, ERRORS, LATENCY, POOL_QUEUE, POOL_USE, TRAFFIC
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch, latest_measured_index
 from scenarios.spec.drill import DrillSpec

@@ -7,11 +7,11 @@ leader n1, and n3 takes over:
    `live_service` finds the outages that its clients had.
 2. `window` chooses the part of the run to simulate, and `start` finds the cluster's state at its beginning.
 3. `election_cues` notes when n3 timed out, and when its votes arrived. `gossip_cues` does the same for gossip.
-4. The simulator runs the commands (`steered_script`). Its timers (`steered_host`) and its network
-   (`steered_link`) follow those *cues*.
+4. The simulator runs the commands (`scripting.steered_script`). Its timers (`machines.steered_host`) and its network
+   (`machines.steered_link`) follow those *cues*.
 5. `fidelity` compares the result with the live run. `search` tries several seeds, and keeps the closest.
 
-The result is an ordinary `Setup`, which holds the `plan`. `script` saves only the commands.
+The result is an ordinary `Setup`, which holds the `reenactment_plan`. `script` saves only the commands.
 
 Invariants:
 - Only chance is steered: timer values, delays, gossip peers, and which messages a loss fault hits. The protocols decide

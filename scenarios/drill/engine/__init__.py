@@ -1,1 +1,1 @@
-"""Plans and runs a drill: its batches, alerts, participants and checkpoints."""
+"""Runs a drill: its batches, alerts and participants, and the console that performs their actions."""

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.model.batch_result import BatchResult
 from scenarios.drill.trainee.observations import AlertState
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.alerts import Alert

@@ -11,10 +11,10 @@ from math import inf
 
 from msgspec.structs import replace
 
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.setting_change import SettingChange, setting_name
-from scenarios.drill.trainee.actions import Verb
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.setting_change import SettingChange, setting_name
 from scenarios.drill.trainee.observations import Change
 from scenarios.drill.trainee.shell_effects import is_read_only
 

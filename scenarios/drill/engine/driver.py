@@ -12,11 +12,11 @@ from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
 from typing import Protocol
 
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.plan import Batch
-from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
-from scenarios.drill.engine.server_outcome import ServerOutcome
-from scenarios.drill.engine.setting_change import SettingChange
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.plan import Batch
+from scenarios.drill.model.server_outcome import ServerOutcome
+from scenarios.drill.model.setting_change import SettingChange
+from scenarios.drill.saved.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 
 # Text that tells the trainee when or how a command takes effect, such as the two constants below.

@@ -8,8 +8,8 @@ from typing import Final
 
 from cluster.commands import find_leading_verb
 from cluster.text.phrases import join_words
-from scenarios.drill.engine.team import NotPermitted
-from scenarios.drill.trainee.actions import Verb, to_display_name
+from scenarios.drill.model.actions import Verb, to_display_name
+from scenarios.drill.model.team import NotPermitted
 
 OPERATOR: Final = "operator"  # the actor of whatever is typed on the host
 OPERATOR_ONLY: Final = "only the operator, in the host's terminal, can do this"

@@ -17,9 +17,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.catalog import pack_directory
-from scenarios.drill.effects import served_share
 from scenarios.drill.engine.alerting import AlertMonitor
-from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.driver import (
     APPLIED_IMMEDIATELY,
     APPLIES_NEXT_BATCH,
@@ -28,13 +26,15 @@ from scenarios.drill.engine.driver import (
     ResultCallback,
 )
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.engine.plan import Batch, Plan
-from scenarios.drill.engine.releases import baseline_uses_fixed_variant, planned_settings
-from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
-from scenarios.drill.engine.setting_change import SettingChange
-from scenarios.drill.scoring.ground_truth import GroundTruth
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth
+from scenarios.drill.model.plan import Batch, Plan
+from scenarios.drill.model.releases import baseline_uses_fixed_variant, planned_settings
+from scenarios.drill.model.setting_change import SettingChange
+from scenarios.drill.saved.resumable import ClaimedCheckpoint, ResumeState
+from scenarios.drill.scoring.effects import served_share
 from scenarios.drill.scoring.truth_resolver import find_ground_truth
-from scenarios.drill.trainee.actions import Verb
 from scenarios.drill.trainee.observations import AlertState, BatchObservation
 from scenarios.drill.trainee.observer import RunObserver, observe_run
 from scenarios.records.outcome import Outcome

@@ -15,13 +15,13 @@ from msgspec.structs import replace
 from cluster.server_file.passwords import mask_sentence
 from cluster.server_file.secret_references import hide_secrets
 from cluster.text.durations import format_minutes
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.batch_result import BatchResult, describe_batch
-from scenarios.drill.engine.log import REPEAT_LABEL, DrillLog, Pause, Remark, is_repeat_alert
-from scenarios.drill.engine.plan import Batch, Plan
-from scenarios.drill.engine.questions import Question
-from scenarios.drill.engine.recovery import clean_streak_start_s
-from scenarios.drill.trainee.actions import Verb
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.batch_result import BatchResult, describe_batch
+from scenarios.drill.model.log import REPEAT_LABEL, DrillLog, Pause, Remark, is_repeat_alert
+from scenarios.drill.model.plan import Batch, Plan
+from scenarios.drill.model.questions import Question
+from scenarios.drill.model.recovery import clean_streak_start_s
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.records.outcome import AlertFired
 

@@ -1,15 +1,15 @@
 """Bounds what one participant of a team drill can add to its log, or make the host compute."""
 
 from cluster.core.errors import UsageError
+from scenarios.drill.engine.console import Console
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.engine.team import Member
-from scenarios.drill.trainee.actions import (
+from scenarios.drill.model.actions import (
     TEXT_CHARS_MAX,
     DrillAction,
     Verb,
     to_display_name,
 )
-from scenarios.drill.trainee.console import Console
+from scenarios.drill.model.team import Member
 
 MEMBER_ACTIONS_MAX = 500  # per responder in a team drill, not counting the commander's final `resolve`
 

@@ -9,17 +9,16 @@ from collections.abc import Callable, Mapping
 
 from msgspec.structs import replace
 
-from scenarios.drill.engine.action_records import ActionOutcome
-from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, BatchResult, describe_scale_change
 from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, Driver
 from scenarios.drill.engine.host_load import LoadProbes, LoadSamples
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.state import DrillState
-from scenarios.drill.lab.faults import LAB
-from scenarios.drill.trainee.actions import (
+from scenarios.drill.model.action_records import ActionOutcome
+from scenarios.drill.model.actions import (
     Verb,
 )
+from scenarios.drill.model.batch_result import CANNOT_SLOW_DOWN, BatchResult, describe_scale_change
+from scenarios.drill.model.plan import LAB, Batch
 
 
 class OverloadWatch:

@@ -17,10 +17,10 @@ import asyncio
 from collections.abc import Callable
 from math import inf
 
-from scenarios.drill.engine.action_records import last_action
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.engine.plan import Batch
-from scenarios.drill.trainee.actions import Verb
+from scenarios.drill.model.action_records import last_action
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.plan import Batch
 
 SHORT_BASELINE_S = 6.0  # twice the window over which the alerts measure throughput
 SHORT_BATCH_S = 5.0  # two of them outlast the relapses from the shipped jobs, which run at least every 5 s

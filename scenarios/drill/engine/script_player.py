@@ -5,13 +5,13 @@ import time
 from collections.abc import Callable
 
 from cluster.server_file.passwords import mask_credentials
+from scenarios.drill.engine.console import Console
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.engine.plan import Batch
-from scenarios.drill.trainee.actions import (
+from scenarios.drill.model.actions import (
     DrillAction,
     format_script_line,
 )
-from scenarios.drill.trainee.console import Console
+from scenarios.drill.model.plan import Batch
 
 
 class ScriptPlayer:

@@ -19,24 +19,24 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from scenarios.drill.engine import host_access
-from scenarios.drill.engine.action_records import last_action
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.console import RERUN_NOTICE, Console
 from scenarios.drill.engine.driver import Driver, ResultCallback
 from scenarios.drill.engine.host_load import LoadProbes
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.engine.log import DrillLog, Rubric
 from scenarios.drill.engine.member_limits import enforce_member_limits
 from scenarios.drill.engine.overload import OverloadWatch
-from scenarios.drill.engine.plan import LEVELS, Batch, Plan
-from scenarios.drill.engine.questions import QUESTION_LEVEL_MIN, next_question
-from scenarios.drill.engine.recovery import is_recovery_hidden
-from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.script_player import ScriptPlayer
 from scenarios.drill.engine.state import DrillState
-from scenarios.drill.engine.team import Member, Team
+from scenarios.drill.model.action_records import last_action
+from scenarios.drill.model.actions import DrillAction, Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.log import DrillLog, Rubric
+from scenarios.drill.model.plan import LEVELS, Batch, Plan
+from scenarios.drill.model.questions import QUESTION_LEVEL_MIN, next_question
+from scenarios.drill.model.recovery import is_recovery_hidden
+from scenarios.drill.model.team import Member, Team
+from scenarios.drill.saved.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
-from scenarios.drill.trainee.actions import DrillAction, Verb
-from scenarios.drill.trainee.console import RERUN_NOTICE, Console
 
 WAIT_POLL_INTERVAL_S = 0.5
 SAVED_TIME_MIN_S = 0.5  # less is the jitter of the timers
@@ -45,7 +45,7 @@ SAVED_TIME_MIN_S = 0.5  # less is the jitter of the timers
 class DrillSession(DrillState):
     """Runs the batches and the scripted actions until the incident is resolved or no batch is left.
 
-    Create a session with `scenarios.drill.engine.factory.create_session`.
+    Create a session with `scenarios.drill.launch.factory.create_session`.
 
     Args:
         plan: The batches to run, and the root causes from which the trainee chooses.

@@ -5,20 +5,20 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from scenarios.drill.engine.action_records import ActionRecord, answers_to, current_pins, last_action
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.console import Console
 from scenarios.drill.engine.driver import Driver
 from scenarios.drill.engine.journal import Journal, Listener
-from scenarios.drill.engine.log import Remark, Rubric
-from scenarios.drill.engine.plan import BASELINE_BATCHES_MAX, LEVELS, Batch, Plan
-from scenarios.drill.engine.questions import Question
-from scenarios.drill.engine.setting_change import setting_name
-from scenarios.drill.engine.team import Team
 from scenarios.drill.engine.waits import estimate_batch_end_s, find_incident_wait, find_steady_wait
-from scenarios.drill.trainee.actions import (
+from scenarios.drill.model.action_records import ActionRecord, answers_to, current_pins, last_action
+from scenarios.drill.model.actions import (
     Verb,
 )
-from scenarios.drill.trainee.console import Console
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.log import Remark, Rubric
+from scenarios.drill.model.plan import BASELINE_BATCHES_MAX, LEVELS, Batch, Plan
+from scenarios.drill.model.questions import Question
+from scenarios.drill.model.setting_change import setting_name
+from scenarios.drill.model.team import Team
 from scenarios.drill.trainee.countdown import Awaited, Precision, Wait
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 from scenarios.records.outcome import AlertFired

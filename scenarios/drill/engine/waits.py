@@ -4,10 +4,10 @@ Invariant: a wait follows only from what the trainee has done and can see. It is
 right and a wrong repair. So the wait for a recovery assumes full batches, and may end early.
 """
 
-from scenarios.drill.engine.action_records import ActionOutcome
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.pace import Pace
-from scenarios.drill.engine.recovery import RECOVERY_BATCHES, final_clean_streak
+from scenarios.drill.model.action_records import ActionOutcome
+from scenarios.drill.model.recovery import RECOVERY_BATCHES, final_clean_streak
 from scenarios.drill.trainee.countdown import Awaited, Precision, Wait
 
 _BATCH_END_DELAY_S = 0.3  # lets a failing batch end first; otherwise the countdown would start too high, and jump

@@ -27,22 +27,22 @@ from cluster.lab.session.live import LiveSession
 from cluster.telemetry.events import OpsCounted
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.specs import LabSpec
-from scenarios.drill.engine.action_records import ActionOutcome, last_action, last_diagnosis
-from scenarios.drill.engine.batch_result import SERVED_MIN, BatchResult
 from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, EffectText, ResultCallback
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.pace import Pace
-from scenarios.drill.engine.plan import LEVELS, Batch, Plan
-from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
-from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.lab.alerts import LabAlertMonitor
 from scenarios.drill.lab.causes import SLOW_LEADER
 from scenarios.drill.lab.faults import NODES, pick_fault
 from scenarios.drill.lab.observer import LabObserver
 from scenarios.drill.lab.operations import IDLE_VALUE, REPAIR_DURATION_S
 from scenarios.drill.lab.truth import build_ground_truth
-from scenarios.drill.scoring.ground_truth import GroundTruth, matches_detail
-from scenarios.drill.trainee.actions import DrillAction, Verb
+from scenarios.drill.model.action_records import ActionOutcome, last_action, last_diagnosis
+from scenarios.drill.model.actions import DrillAction, Verb
+from scenarios.drill.model.batch_result import SERVED_MIN, BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth, matches_detail
+from scenarios.drill.model.plan import LEVELS, Batch, Plan
+from scenarios.drill.model.setting_change import SettingChange
+from scenarios.drill.saved.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.trainee.observations import AlertState, BatchObservation
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec

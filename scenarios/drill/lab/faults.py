@@ -16,9 +16,9 @@ import msgspec
 from cluster.core.types import NodeId
 from cluster.text.phrases import join_words
 from scenarios.drill.lab import causes
+from scenarios.drill.model.plan import LAB
 from scenarios.spec.drill import ActionItem
 
-LAB = "lab"  # used in place of an incident slug
 NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")
 # The longest allowed fault duration, which exceeds any drill.
 _FAULT_DURATION = "60min"

@@ -16,7 +16,7 @@ from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.reducers.log_lines import LogLine
 from cluster.telemetry.view import ClusterView
 from scenarios.drill.lab.alerts import entries_behind, recent_node_states
-from scenarios.drill.trainee.log_lines import Level, ObservedLine
+from scenarios.drill.model.log_lines import Level, ObservedLine
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC, BatchObservation, ObservedProcess, Signal
 
 CLIENTS = "clients"  # the process name under which the clients' log lines and metrics appear

@@ -8,10 +8,10 @@ from math import comb
 from zlib import crc32
 
 from cluster.text.phrases import join_words
-from scenarios.drill.engine.choices import Choice
-from scenarios.drill.engine.plan import DETAIL_LEVEL_MIN, LEVELS, Batch, Plan
 from scenarios.drill.lab import causes
-from scenarios.drill.lab.faults import LAB, NODES, TEMPLATES, LabFault, pick_fault
+from scenarios.drill.lab.faults import NODES, TEMPLATES, LabFault, pick_fault
+from scenarios.drill.model.choices import Choice
+from scenarios.drill.model.plan import DETAIL_LEVEL_MIN, LAB, LEVELS, Batch, Plan
 
 
 def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:

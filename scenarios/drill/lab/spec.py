@@ -9,9 +9,10 @@ from typing import Literal
 from cluster.core.types import NodeId
 from cluster.text.phrases import join_words
 from scenarios.drill.lab import causes
-from scenarios.drill.lab.faults import LAB, NODES, LabFault, pick_fault
+from scenarios.drill.lab.faults import NODES, LabFault, pick_fault
 from scenarios.drill.lab.observer import CLIENTS, NODE_SERVICE
 from scenarios.drill.lab.operations import build_operation_settings
+from scenarios.drill.model.plan import LAB
 from scenarios.spec.diagnoses import Diagnosis
 from scenarios.spec.drill import Component, DrillSpec, ImpactUnit, ServiceOverview
 from scenarios.spec.evidence import DetailQuestion

@@ -9,16 +9,16 @@ import re
 from msgspec.structs import replace
 
 from cluster.core.types import MS
-from scenarios.drill.engine.log import Rubric
 from scenarios.drill.lab import observer
 from scenarios.drill.lab.alerts import HIGH_LATENCY_US
 from scenarios.drill.lab.causes import CRASHED_PROCESS, HUNG_PROCESS, PARTITION, SLOW_LEADER, STALLED_DISK
 from scenarios.drill.lab.faults import NODES, LabFault, pick_fault
 from scenarios.drill.lab.operations import REPAIR
 from scenarios.drill.lab.spec import build_spec
-from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth, InjectedFault
+from scenarios.drill.model.ground_truth import EvidenceExample, GroundTruth, InjectedFault
+from scenarios.drill.model.log import Rubric
+from scenarios.drill.model.log_lines import ObservedLine
 from scenarios.drill.scoring.rubric import build_rubric
-from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import BatchObservation
 
 # A log line that reports a metric is evidence if the value reaches its threshold, which a healthy cluster never does.

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from scenarios.drill.report.attempt_table import Attempt
 from scenarios.drill.report.lasting_changes import count_lasting_changes
 from scenarios.drill.report.results import find_spec, spec_for_reports
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
 
 EARLIER_ATTEMPTS_MAX = 4  # enough for a trend, and leaves room for the score in a small terminal

@@ -18,7 +18,7 @@ from scenarios.drill.report.debrief.score_breakdown import explain_incomparabili
 from scenarios.drill.report.debrief.timeline import describe_plan
 from scenarios.drill.report.lasting_changes import ChangeCount, count_lasting_changes
 from scenarios.drill.report.results import Result, find_spec
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.score import PART_NAMES, Reason
 
 WEAK_PERCENT = 70  # a score part or incident family with a lower average is a weak area

@@ -8,11 +8,11 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.runtime.retention import list_results, remove_oldest
-from scenarios.drill.effects import load_effects
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.resumable import describe_write_error, is_active_checkpoint
-from scenarios.drill.lab.faults import LAB
-from scenarios.drill.report.saved_drill import ENDED_EARLY, FORMAT, SavedDrill, read, write
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.plan import LAB
+from scenarios.drill.saved.resumable import describe_write_error, is_active_checkpoint
+from scenarios.drill.saved.saved_drill import ENDED_EARLY, FORMAT, SavedDrill, read, write
+from scenarios.drill.scoring.effects import load_effects
 from scenarios.drill.scoring.scorer import score_drill
 from scenarios.spec.model import IncidentSpec
 

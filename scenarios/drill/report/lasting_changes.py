@@ -15,7 +15,7 @@ from cluster.text.phrases import format_count
 from scenarios.drill.report.change_risks import Risk, assess_risk, rank_change
 
 if TYPE_CHECKING:
-    from scenarios.drill.report.saved_drill import SavedDrill
+    from scenarios.drill.saved.saved_drill import SavedDrill
 
 Coverage = Literal["full", "partial", "none"]
 

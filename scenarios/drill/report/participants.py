@@ -5,11 +5,11 @@ from collections import Counter
 import msgspec
 
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.host_access import OPERATOR
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.team import Role
-from scenarios.drill.trainee.actions import Verb, to_display_name
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import Verb, to_display_name
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.team import Role
 
 # The singular and plural noun for each command, in the order of a typical response.
 _RESPONDER_NOUNS = {

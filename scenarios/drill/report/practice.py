@@ -6,8 +6,8 @@ also alternate between families.
 
 from collections.abc import Iterable, Sequence
 
-from scenarios.drill.engine.resumable import DAY_S
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.resumable import DAY_S
+from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.spec.model import IncidentSpec
 
 # Days until an incident is due again after 1, 2, 3, ... consecutive successes. After a failure it is due the next day.

@@ -5,13 +5,13 @@ They must agree with the stored score, so they follow the version of the scoring
 
 from msgspec.structs import replace
 
-from scenarios.drill.engine.action_records import ActionOutcome
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.recovery import clean_streak_start_s, final_clean_streak
+from scenarios.drill.model.action_records import ActionOutcome
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.recovery import clean_streak_start_s, final_clean_streak
 from scenarios.drill.scoring.rules import assessment, impact
 from scenarios.drill.scoring.targets import target_times
-from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.drill import DrillSpec
 
 _RULES_1_RECOVERY_FACTOR = 4  # rules 1 gave full points for this multiple of the spec's target time to recover

@@ -18,10 +18,10 @@ from cluster.text.documents import DocumentError, decode_json
 from cluster.text.input_files import input_name, read_text
 from cluster.text.input_limits import DRILL_BYTES_MAX
 from scenarios.catalog import find_entry
-from scenarios.drill.engine.resumable import is_active_checkpoint
-from scenarios.drill.lab.faults import LAB
 from scenarios.drill.lab.spec import build_spec
-from scenarios.drill.report.saved_drill import SavedDrill, from_document
+from scenarios.drill.model.plan import LAB
+from scenarios.drill.saved.resumable import is_active_checkpoint
+from scenarios.drill.saved.saved_drill import SavedDrill, from_document
 from scenarios.spec.drill import DrillSpec
 from scenarios.spec.model import IncidentSpec, ScenarioInfo
 

@@ -12,10 +12,10 @@ from enum import Enum, auto
 import msgspec
 
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.batch_result import SERVED_MIN, BatchResult, format_low_share
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.lab.faults import LAB
-from scenarios.drill.scoring.ground_truth import total_impact
+from scenarios.drill.model.batch_result import SERVED_MIN, BatchResult, format_low_share
+from scenarios.drill.model.ground_truth import total_impact
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.plan import LAB
 from scenarios.spec.drill import DrillSpec
 from scenarios.verdict.metrics import expression_sources
 

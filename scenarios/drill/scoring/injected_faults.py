@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 import msgspec
 
 from cluster.text.phrases import format_count, join_words
-from scenarios.drill.scoring.ground_truth import InjectedFault
+from scenarios.drill.model.ground_truth import InjectedFault
 from scenarios.records import Line, Records, RunParams
 from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
 from scenarios.spec.link_targets import parse_link_target, selected_links

@@ -1,12 +1,12 @@
 """Builds the `Rubric` with which an on-call drill is scored.
 
 A rubric is built from the incident's spec and from `Effects`, the measured result of each setting change (see
-`scenarios.drill.effects`).
+`scenarios.drill.scoring.effects`).
 """
 
-from scenarios.drill.effects import Effects, changes_to_fixed_variant
-from scenarios.drill.engine.log import Rubric
-from scenarios.drill.engine.plan import DETAIL_LEVEL_MIN
+from scenarios.drill.model.log import Rubric
+from scenarios.drill.model.plan import DETAIL_LEVEL_MIN
+from scenarios.drill.scoring.effects import Effects, changes_to_fixed_variant
 from scenarios.drill.scoring.rating import Rating
 from scenarios.spec.model import IncidentSpec
 

@@ -14,9 +14,9 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from scenarios.drill.engine.action_records import last_diagnosis
-from scenarios.drill.engine.log import DrillLog, unscored_reason
-from scenarios.drill.engine.recovery import clean_streak_start_s
+from scenarios.drill.model.action_records import last_diagnosis
+from scenarios.drill.model.log import DrillLog, unscored_reason
+from scenarios.drill.model.recovery import clean_streak_start_s
 from scenarios.drill.scoring.rules import servers, stopgaps
 from scenarios.drill.scoring.rules.communication import communication_deductions
 from scenarios.drill.scoring.rules.diagnosis import (

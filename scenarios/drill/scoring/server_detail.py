@@ -13,7 +13,7 @@ detail "billing", "Billing on db1, not reports" becomes "SERVER on CONTEXT , not
 import re
 from collections.abc import Mapping, Sequence
 
-from scenarios.drill.scoring.ground_truth import matches_detail
+from scenarios.drill.model.ground_truth import matches_detail
 
 _ROLES = frozenset(("primary", "master", "leader", "replica", "slave", "standby", "follower"))
 _TOKEN = re.compile(r"[^\W_]+|[,;:()/|&+?]|\.(?!\w)")

@@ -5,7 +5,7 @@ Times are measured on the scoring clock: the drill's elapsed time, excluding pau
 
 import msgspec
 
-from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.model.log import DrillLog
 
 # The base targets, which `target_times` multiplies by a factor (1 at difficulty level 2 and normal speed). If an
 # incident sets a longer ack or recovery target, that target replaces `ACK_TARGET_S` or `INVESTIGATION_TARGET_S`.

@@ -11,7 +11,7 @@ from itertools import pairwise
 from pathlib import Path
 
 from scenarios.catalog import load_incident
-from scenarios.drill.scoring.ground_truth import (
+from scenarios.drill.model.ground_truth import (
     IMPACT_ITEMS_MAX,
     EvidenceExample,
     GroundTruth,

@@ -4,7 +4,7 @@ from collections import deque
 from collections.abc import Iterator
 
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.server_outcome import Outage
+from scenarios.drill.model.server_outcome import Outage
 from scenarios.drill.servers.traffic import Request, Thresholds
 from scenarios.drill.trainee.observations import AlertState, AlertTracker
 from scenarios.records.outcome import AlertFired

@@ -23,37 +23,37 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.server_file.passwords import mask_credentials, mask_passwords
 from cluster.telemetry.event_types.traffic import PHASE_RUNNING
 from cluster.text.escaping import escape_line
-from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.driver import EffectText, ResultCallback
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.pace import Pace
-from scenarios.drill.engine.plan import Batch
-from scenarios.drill.engine.recovery import first_recovery_s
-from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
-from scenarios.drill.engine.server_outcome import AddedOutage, ServerOutcome, TrialResult
-from scenarios.drill.engine.setting_change import SettingChange
-from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
+from scenarios.drill.model.actions import LineId
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth, InjectedFault
+from scenarios.drill.model.plan import Batch
+from scenarios.drill.model.recovery import first_recovery_s
+from scenarios.drill.model.server_outcome import AddedOutage, ServerOutcome, TrialResult
+from scenarios.drill.model.setting_change import SettingChange
+from scenarios.drill.saved.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.servers.alerts import ServerAlertMonitor
+from scenarios.drill.servers.command_runner import CommandRunner
 from scenarios.drill.servers.comparison.recorder import list_scripts
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
+from scenarios.drill.servers.final_checks import FinalChecks
 from scenarios.drill.servers.incident import Incident
 from scenarios.drill.servers.loading.causes_file import ServerCause
 from scenarios.drill.servers.loading.model import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.objective import is_spoiled_by_stalls, judge_requests
 from scenarios.drill.servers.observer import ServerObserver
-from scenarios.drill.servers.orders.order_traffic import OrderTraffic
+from scenarios.drill.servers.order_traffic import OrderTraffic
 from scenarios.drill.servers.outcome import measurements
 from scenarios.drill.servers.outcome.added_impact import Period, find_added_outages
-from scenarios.drill.servers.outcome.final_checks import FinalChecks
 from scenarios.drill.servers.own.traffic import DriverTraffic
 from scenarios.drill.servers.shell import shells
 from scenarios.drill.servers.shell.command_log import CommandLog
-from scenarios.drill.servers.shell.command_runner import CommandRunner
 from scenarios.drill.servers.shell.guard import FOLDER_NAME
 from scenarios.drill.servers.shell.operations import Operations
 from scenarios.drill.servers.traffic import FAILED_SHARE_MAX, Connection, Request, Traffic
 from scenarios.drill.servers.workbench import Workbench, open_lab
-from scenarios.drill.trainee.actions import LineId
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 from scenarios.drill.trainee.shell_effects import is_read_only
 

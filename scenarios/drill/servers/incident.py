@@ -10,7 +10,7 @@ from typing import Any
 from cluster.core.errors import EnvironmentFailed
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.engine.server_outcome import Leftover
+from scenarios.drill.model.server_outcome import Leftover
 from scenarios.drill.servers.changes import CHANGE_GAP_S, plan_changes
 from scenarios.drill.servers.comparison.recorder import StateRecorder, list_scripts
 from scenarios.drill.servers.loading.causes_file import HealthCheck

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from math import inf
 
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.model.batch_result import BatchResult
 from scenarios.drill.servers.outcome import measurements
 from scenarios.drill.servers.outcome.added_impact import Period
 from scenarios.drill.servers.traffic import FAILED_SHARE_MAX, Request

@@ -11,11 +11,11 @@ from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import escape_controls, escape_line
 from cluster.user_systems.servers.matching import search
+from scenarios.drill.model.log_lines import Level, ObservedLine
 from scenarios.drill.servers.log_names import APPLICATION
 from scenarios.drill.servers.orders.application import Application, Load
 from scenarios.drill.servers.outcome.measurements import SHELL_LOG
 from scenarios.drill.servers.traffic import Request
-from scenarios.drill.trainee.log_lines import Level, ObservedLine
 from scenarios.drill.trainee.observations import (
     ATTEMPTS,
     NS,

@@ -3,8 +3,9 @@
 import random
 from typing import Final
 
-from scenarios.drill.engine.choices import FALSE_ALARM, Choice
-from scenarios.drill.engine.plan import LEVELS, Batch, Plan
+from scenarios.drill.model.actions import SERVER_FAMILY
+from scenarios.drill.model.choices import FALSE_ALARM, Choice
+from scenarios.drill.model.plan import LEVELS, Batch, Plan
 from scenarios.drill.servers.loading.cause_choice import sample_seeded_diagnoses
 from scenarios.drill.servers.loading.causes_file import (
     RUNBOOK_FILE,
@@ -13,7 +14,6 @@ from scenarios.drill.servers.loading.model import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.log_names import APPLICATION
 from scenarios.drill.servers.orders.application import OBJECTIVE
 from scenarios.drill.servers.traffic import FAILED_SHARE_MAX
-from scenarios.drill.trainee.actions import SERVER_FAMILY
 from scenarios.spec.diagnoses import Diagnosis
 from scenarios.spec.drill import ActionItem, Component, DrillSpec, ImpactUnit, ServiceOverview
 from scenarios.spec.evidence import DetailQuestion

@@ -8,9 +8,9 @@ import msgspec
 
 from cluster.core.errors import EnvironmentFailed
 from scenarios.drill.report.lasting_changes import ChangeCount, count_lasting_changes
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.saved_drill import SavedDrill
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.loading.causes_file import read_causes_file
-from scenarios.drill.servers.loading.definition import load_server_drill
 from scenarios.drill.servers.loading.files import find_files
 from scenarios.drill.servers.loading.model import NO_SETUP, ServerDrill, Setup
 from scenarios.drill.servers.loading.systems import SYSTEMS, normalize_system

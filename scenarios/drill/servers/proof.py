@@ -12,10 +12,10 @@ from cluster.server_file.passwords import mask_credentials, mask_sentence
 from cluster.text.escaping import escape_line
 from cluster.text.patterns import compile_pattern
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.journal import Journal, Listener
-from scenarios.drill.engine.plan import Batch
-from scenarios.drill.engine.server_outcome import TrialResult
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.plan import Batch
+from scenarios.drill.model.server_outcome import TrialResult
 from scenarios.drill.report.debrief.repairs import describe_failover, describe_trial
 from scenarios.drill.servers.driver import ServerDriver
 from scenarios.drill.servers.loading.causes_file import INVENTED_ORDERS

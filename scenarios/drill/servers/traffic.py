@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from cluster.lab.session.commander import LabCommander
-    from scenarios.drill.engine.server_outcome import Inspection, ServerOutcome
+    from scenarios.drill.model.server_outcome import Inspection, ServerOutcome
     from scenarios.drill.servers.alerts import ServerAlertMonitor
     from scenarios.drill.servers.observer import ServerObserver
     from scenarios.drill.servers.orders.deployment import Deployment

@@ -1,1 +1,1 @@
-"""The commands that a trainee types, and the logs and metrics that the trainee can observe."""
+"""The logs and metrics that the trainee can observe."""

@@ -7,7 +7,7 @@ from itertools import chain
 import msgspec
 from msgspec.structs import replace
 
-from scenarios.drill.trainee.log_lines import LogEntry, ObservedLine
+from scenarios.drill.model.log_lines import LogEntry, ObservedLine
 from scenarios.drill.trainee.observations import BatchObservation
 
 SEARCH_WORDS_MAX = 8  # enough to tell groups apart, and few enough to read in the search prompt

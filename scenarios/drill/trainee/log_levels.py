@@ -8,7 +8,7 @@ charge is therefore INFO if the service considered it successful.
 
 import re
 
-from scenarios.drill.trainee.log_lines import Level
+from scenarios.drill.model.log_lines import Level
 from scenarios.spec.sources import record_field
 from scenarios.verdict.term_evaluators import SourceRecord
 

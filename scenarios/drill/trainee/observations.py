@@ -13,7 +13,7 @@ from typing import Literal
 
 import msgspec
 
-from scenarios.drill.trainee.log_lines import LogEntry, ObservedLine, find_matches, split_search_terms
+from scenarios.drill.model.log_lines import LogEntry, ObservedLine, find_matches, split_search_terms
 from scenarios.drill.trainee.routes import RouteState
 
 NS = 1_000_000_000  # nanoseconds per second

@@ -19,9 +19,9 @@ from pathlib import Path
 from typing import Any
 
 from cluster.text.phrases import shorten
-from scenarios.drill.trainee.actions import visible_processes
+from scenarios.drill.model.actions import visible_processes
+from scenarios.drill.model.log_lines import ObservedLine
 from scenarios.drill.trainee.log_levels import classify_record
-from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import NS, BatchObservation, ObservedProcess
 from scenarios.drill.trainee.signals import PIPELINE_COUNTERS, SignalMeter
 from scenarios.spec.model import IncidentSpec

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from scenarios.drill.trainee.log_lines import LogEntry
+from scenarios.drill.model.log_lines import LogEntry
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch
 

@@ -6,14 +6,14 @@ from itertools import count
 from pathlib import Path
 
 from scenarios.drill.engine.alerting import AlertMonitor
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.console import Console
 from scenarios.drill.engine.incident_driver import IncidentDriver
 from scenarios.drill.engine.journal import Journal, Listener
-from scenarios.drill.engine.plan import Batch, Plan
 from scenarios.drill.engine.session import DrillSession
+from scenarios.drill.model.actions import DrillAction
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.plan import Batch, Plan
 from scenarios.drill.scoring.rubric import build_rubric
-from scenarios.drill.trainee.actions import DrillAction
-from scenarios.drill.trainee.console import Console
 from scenarios.spec.model import IncidentSpec
 
 

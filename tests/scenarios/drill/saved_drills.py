@@ -2,18 +2,18 @@
 
 from msgspec.structs import replace
 
-from scenarios.drill.effects import read_shipped
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import load_drill_spec, plan_drill
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.releases import baseline_uses_fixed_variant
-from scenarios.drill.lab.faults import LAB
-from scenarios.drill.report.saved_drill import FORMAT, SavedDrill
-from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
+from scenarios.drill.launch.factory import load_drill_spec, plan_drill
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import DrillAction, Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth, InjectedFault
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.plan import LAB
+from scenarios.drill.model.releases import baseline_uses_fixed_variant
+from scenarios.drill.saved.saved_drill import FORMAT, SavedDrill
+from scenarios.drill.scoring.effects import read_shipped
 from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION, score_drill
-from scenarios.drill.trainee.actions import DrillAction, Verb
 from scenarios.records.outcome import AlertFired
 
 BATCH_INTERVAL_S = 20.0

@@ -11,9 +11,9 @@ import argparse
 from pathlib import Path
 
 from scenarios.catalog import load_incident
-from scenarios.drill.scoring.ground_truth import GroundTruth
+from scenarios.drill.model.ground_truth import GroundTruth
+from scenarios.drill.model.log_lines import ObservedLine
 from scenarios.drill.scoring.truth_resolver import TruthResolver
-from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observer import observe_run
 from scenarios.records import Records
 from scenarios.spec.sources import kind_of

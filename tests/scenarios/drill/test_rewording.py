@@ -11,14 +11,14 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.engine.choices import Choice
-from scenarios.drill.engine.factory import load_drill_spec, plan_drill
-from scenarios.drill.lab.faults import LAB
-from scenarios.drill.report import saved_drill
+from scenarios.drill.launch.factory import load_drill_spec, plan_drill
+from scenarios.drill.model.actions import InvalidAction, parse_action, parse_drill_script
+from scenarios.drill.model.choices import Choice
+from scenarios.drill.model.plan import LAB
 from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis
+from scenarios.drill.saved import saved_drill
 from scenarios.drill.scoring.rules.diagnosis import is_root_cause_correct
 from scenarios.drill.scoring.scorer import score_drill
-from scenarios.drill.trainee.actions import InvalidAction, parse_action, parse_drill_script
 from tests.scenarios.rewording import card_from, reword, reworded_card, scramble, spec_of
 
 pytestmark = pytest.mark.exhaustive

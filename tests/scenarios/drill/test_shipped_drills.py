@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from scenarios.catalog import incident_file, load_incident, load_specs
-from scenarios.drill.engine.factory import plan_drill
+from scenarios.drill.launch.factory import plan_drill
 from tui.cli.drill.drill import EPILOG
 
 pytestmark = pytest.mark.exhaustive

@@ -11,9 +11,9 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios import catalog
-from scenarios.drill.engine.resumable import DAY_S, ClaimedCheckpoint, ResumeState
-from scenarios.drill.engine.selection import pick_incident
+from scenarios.drill.launch.selection import pick_incident
 from scenarios.drill.report.history import save
+from scenarios.drill.saved.resumable import DAY_S, ClaimedCheckpoint, ResumeState
 from scenarios.packs.code import import_pack_module
 from tests.scenarios.drill.report.test_history import drill
 from tests.scenarios.packs.samples import ROOT, edit, write_minimal, write_template

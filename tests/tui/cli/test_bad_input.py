@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from cluster.lab.session.recording_format import CURRENT_HEADER
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX, MIB
 from scenarios.catalog import load_incident
-from scenarios.drill.engine.log import Remark
+from scenarios.drill.model.log import Remark
 from scenarios.drill.report.postmortem import render_postmortem
 from tests.cluster.text.test_escaping import HOSTILE_TEXT, MARKDOWN, controls_in
 from tests.scenarios.drill.report.test_history import drill

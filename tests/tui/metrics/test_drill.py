@@ -10,14 +10,14 @@ import pytest
 from msgspec.structs import replace
 from prometheus_client import generate_latest
 
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
-from scenarios.drill.engine.plan import Plan
-from scenarios.drill.engine.selection import SEEDED_SLUGS
 from scenarios.drill.engine.session import DrillSession
-from scenarios.drill.lab.faults import LAB
-from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
-from scenarios.drill.trainee.actions import DrillAction, Verb, visible_processes
+from scenarios.drill.launch.factory import create_session, load_drill_spec, plan_drill
+from scenarios.drill.launch.selection import SEEDED_SLUGS
+from scenarios.drill.model.actions import DrillAction, Verb, visible_processes
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth, InjectedFault
+from scenarios.drill.model.plan import LAB, Plan
+from scenarios.drill.prompt.text_prompt import TextPrompt
 from scenarios.drill.trainee.observations import (
     ERRORS,
     LATENCY,
@@ -27,7 +27,6 @@ from scenarios.drill.trainee.observations import (
     Signal,
 )
 from scenarios.drill.trainee.observer import RunObserver
-from scenarios.drill.trainee.text_prompt import TextPrompt
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from scenarios.watch.messages import RecordLines

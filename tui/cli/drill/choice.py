@@ -13,9 +13,9 @@ from tui.cli.user_paths import drills_home
 lazy from cluster.commands.normalization import match_name
 lazy from scenarios.backends.redis.embedded import find_server_program
 lazy from scenarios.catalog import builtin_summaries, load_pack_specs, load_specs, scan_packs
-lazy from scenarios.drill.engine.factory import load_drill_spec
-lazy from scenarios.drill.engine.selection import filter_by_family, pick_cause, pick_incident, seeded_specs
-lazy from scenarios.drill.lab.faults import LAB
+lazy from scenarios.drill.launch.factory import load_drill_spec
+lazy from scenarios.drill.launch.selection import filter_by_family, pick_cause, pick_incident, seeded_specs
+lazy from scenarios.drill.model.plan import LAB
 lazy from scenarios.drill.report.history import load_all
 lazy from scenarios.drill.servers.loading.systems import SYSTEMS, normalize_system
 lazy from scenarios.packs.discovery import SPEC_FILE

@@ -28,7 +28,7 @@ from scenarios.drill.report.comparison import (
 from scenarios.drill.report.debrief.score_breakdown import explain_penalties
 from scenarios.drill.report.lasting_changes import ChangeCount, find_lasting_changes, format_change_cell
 from scenarios.drill.report.results import Result, ResultSet
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.score import PART_NAMES
 from tui.cli.wrapping import output_width
 

@@ -42,8 +42,8 @@ from tui.cli.option_groups import SHARE_FLAGS, GroupedCommand
 from tui.cli.share_options import share_options
 from tui.cli.user_paths import drills_home, effects_home
 lazy from scenarios.catalog import resolve_incident
-lazy from scenarios.drill.engine.factory import plan_drill
-lazy from scenarios.drill.engine.resumable import ClaimedCheckpoint
+lazy from scenarios.drill.launch.factory import plan_drill
+lazy from scenarios.drill.saved.resumable import ClaimedCheckpoint
 lazy from scenarios.drill.servers.planning import build_spec
 lazy from scenarios.drill.servers.shell.guard import run_shell
 lazy from scenarios.drill.servers.shell.shells import find_drill

@@ -20,13 +20,13 @@ from tui.cli.incident.options import JSON_OPTION, print_progress, print_result
 from tui.cli.user_paths import drills_home
 from tui.cli.wrapping import output_width, wrap_labelled
 lazy from scenarios.catalog import load_specs
-lazy from scenarios.drill.engine.resumable import list_resumable
 lazy from scenarios.drill.report.comparison import compare, exclusion_reason
 lazy from scenarios.drill.report.history import load_all
 lazy from scenarios.drill.report.lasting_changes import find_lasting_changes, format_change_cell
 lazy from scenarios.drill.report.postmortem import render_postmortem, render_timeline
 lazy from scenarios.drill.report.practice import due_times_by_slug, list_due_drills
 lazy from scenarios.drill.report.results import Result, ResultSet, read_results, spec_for_reports
+lazy from scenarios.drill.saved.resumable import list_resumable
 lazy from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION, score_drill
 lazy from scenarios.drill.servers.progress import summarize_progress
 lazy from tui.cli.drill.comparison import format_comparison, format_csv, list_notes
@@ -36,7 +36,7 @@ lazy from tui.cli.drill.report import build_result_json, format_drill_report, wi
 lazy from tui.cli.drill.trends import format_trends, list_trends
 
 if TYPE_CHECKING:
-    from scenarios.drill.report.saved_drill import SavedDrill
+    from scenarios.drill.saved.saved_drill import SavedDrill
     from scenarios.drill.servers.progress import Progress
 
 _NO_DRILLS = "No saved drills. Start one with `faultline drill`."

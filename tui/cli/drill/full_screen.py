@@ -12,7 +12,7 @@ from tui.cli.user_paths import drills_home
 lazy from cluster.lab.session.idle import IdleSession
 lazy from cluster.server_file.passwords import omit_ordinary
 lazy from cluster.telemetry.view import EMPTY
-lazy from scenarios.drill.engine.resumable import list_resumable
+lazy from scenarios.drill.saved.resumable import list_resumable
 lazy from tui.app import DashboardOptions, FaultlineApp
 lazy from tui.cli.dashboard import DUMB_TERMINALS, build_app, require_terminal, run_app
 lazy from tui.modes.drill.handle import open_sole_handle
@@ -23,7 +23,7 @@ lazy from tui.modes.drill.state import CONSOLE_SCREEN
 lazy from tui.state import UiState
 
 if TYPE_CHECKING:
-    from scenarios.drill.report.saved_drill import SavedDrill
+    from scenarios.drill.saved.saved_drill import SavedDrill
     from tui.modes.drill.run import DrillOptions
 
 

@@ -15,12 +15,12 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime.platform.processes import controlling_terminal
 from cluster.text.plaintext import mask_controls
 from scenarios.catalog import command_argument, load_incident, load_specs, pack_directory
-from scenarios.drill.engine.attach import DrillClient, Role, RunningDrill, attach_to_drill, list_running_drills
-from scenarios.drill.engine.checkpoints import claim_checkpoint
-from scenarios.drill.engine.factory import load_drill_spec
-from scenarios.drill.engine.invitation import Invitation, list_invitations, publish_invitation
-from scenarios.drill.engine.resumable import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired
-from scenarios.drill.engine.selection import find_seed, pick_incident, seeded_specs
+from scenarios.drill.launch.attach import DrillClient, Role, RunningDrill, attach_to_drill, list_running_drills
+from scenarios.drill.launch.checkpoints import claim_checkpoint
+from scenarios.drill.launch.factory import load_drill_spec
+from scenarios.drill.launch.invitation import Invitation, list_invitations, publish_invitation
+from scenarios.drill.launch.selection import find_seed, pick_incident, seeded_specs
+from scenarios.drill.saved.resumable import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired
 from scenarios.spec.causes import cause_names
 from tui.cli.drill.choice import DEFAULT_LEVEL
 from tui.cli.exits import GOOD

@@ -11,7 +11,7 @@ from tui.cli.metrics_option import find_metrics_server
 lazy from cluster.text.escaping import CONTROL_CHARACTER
 lazy from cluster.text.plaintext import UNDECODABLE_BYTE
 lazy from scenarios.catalog import find_entry, pack_directory
-lazy from scenarios.drill.engine.resumable import ClaimedCheckpoint
+lazy from scenarios.drill.saved.resumable import ClaimedCheckpoint
 lazy from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
 
 if TYPE_CHECKING:

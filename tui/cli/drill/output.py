@@ -22,7 +22,7 @@ from cluster.text.output_marks import OutputKind
 lazy from tui.cli.drill.report import build_drill_json
 
 if TYPE_CHECKING:
-    from scenarios.drill.report.saved_drill import SavedDrill
+    from scenarios.drill.saved.saved_drill import SavedDrill
 
 _STDIN_DESCRIPTOR = 0
 _STDOUT_DESCRIPTOR = 1

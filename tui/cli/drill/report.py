@@ -16,9 +16,8 @@ from msgspec.structs import replace
 
 from cluster.text.plaintext import mask_controls
 from cluster.text.wrapping import wrap_words
-from scenarios.drill.effects import load_effects
-from scenarios.drill.engine.action_records import current_pins, last_diagnosis
-from scenarios.drill.lab.faults import LAB
+from scenarios.drill.model.action_records import current_pins, last_diagnosis
+from scenarios.drill.model.plan import LAB
 from scenarios.drill.report.attempt_table import format_attempts
 from scenarios.drill.report.attempts import list_attempts
 from scenarios.drill.report.debrief.change_notes import annotate_change, look_up_rating
@@ -42,7 +41,8 @@ from scenarios.drill.report.lasting_changes import find_lasting_changes
 from scenarios.drill.report.participants import format_actor, list_participants
 from scenarios.drill.report.results import find_spec, spec_for_reports
 from scenarios.drill.report.review_model import Review
-from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill, to_document
+from scenarios.drill.saved.saved_drill import ENDED_EARLY, QUIT, SavedDrill, to_document
+from scenarios.drill.scoring.effects import load_effects
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import Assessment
 from scenarios.spec.model import IncidentSpec

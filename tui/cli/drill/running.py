@@ -14,17 +14,17 @@ from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, pr
 from tui.cli.incident.options import print_progress, print_result
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import drills_home
-lazy from scenarios.drill.engine.team import Team
+lazy from scenarios.drill.model.team import Team
 lazy from scenarios.drill.report.debrief.timeline import format_repeat_command
 lazy from scenarios.drill.report.history import load_all
-lazy from scenarios.drill.report.saved_drill import QUIT
+lazy from scenarios.drill.saved.saved_drill import QUIT
 lazy from tui.cli.drill.report import build_drill_json, format_drill_report
 lazy from tui.cli.drill.share import build_team, host_team_drill
 lazy from tui.modes.drill.run import DrillOptions
 
 if TYPE_CHECKING:
-    from scenarios.drill.engine.plan import Plan
-    from scenarios.drill.trainee.actions import DrillAction
+    from scenarios.drill.model.actions import DrillAction
+    from scenarios.drill.model.plan import Plan
     from tui.web.settings import ShareSettings
 
 _QUIT_NOTICE = "The drill was ended early and saved. To see the answer: faultline drills --postmortem"

@@ -7,14 +7,14 @@ from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from tui.cli.incident.options import print_progress
 lazy from cluster.commands.script import SCRIPT_LINES_MAX
+lazy from scenarios.drill.model.actions import Verb, parse_drill_script
 lazy from scenarios.drill.servers.loading.files import has_causes_file
 lazy from scenarios.drill.servers.planning import build_spec, plan_server_drill
-lazy from scenarios.drill.trainee.actions import Verb, parse_drill_script
 
 if TYPE_CHECKING:
-    from scenarios.drill.engine.plan import Plan
+    from scenarios.drill.model.actions import DrillAction
+    from scenarios.drill.model.plan import Plan
     from scenarios.drill.servers.loading.model import ServerDrill
-    from scenarios.drill.trainee.actions import DrillAction
     from scenarios.spec.model import IncidentSpec
 
 

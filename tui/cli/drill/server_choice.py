@@ -17,7 +17,7 @@ from tui.cli.incident.options import print_progress
 from tui.cli.user_paths import drills_home
 lazy from cluster.user_systems.server_spec import reject_masked_params
 lazy from scenarios.drill.report.history import load_all
-lazy from scenarios.drill.servers.loading.definition import (
+lazy from scenarios.drill.servers.definition import (
     build_survey_lab,
     load_server_drill,
     uses_drivers,

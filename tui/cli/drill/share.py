@@ -20,8 +20,8 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.text.escaping import escape_controls
 from scenarios.drill.engine.driver import Servers
-from scenarios.drill.engine.team import Member, Role, Team
-from scenarios.drill.trainee.actions import NO_SHELL
+from scenarios.drill.model.actions import NO_SHELL
+from scenarios.drill.model.team import Member, Role, Team
 from tui.cli.dashboard import THREAD_SWITCH_INTERVAL_S
 from tui.cli.drill.output import is_background_job, stdout_on_terminal
 from tui.cli.idle_gc import collect_when_idle

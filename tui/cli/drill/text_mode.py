@@ -14,21 +14,21 @@ from tui.cli.drill.output import is_terminal_lost
 from tui.cli.incident.options import print_progress
 from tui.cli.input_lines import InputLines
 lazy from cluster.core.errors import FaultlineError
-lazy from scenarios.drill.engine.attach import serve_drill
-lazy from scenarios.drill.engine.checkpoints import checkpointing
-lazy from scenarios.drill.engine.factory import create_session
 lazy from scenarios.drill.engine.host_load import LoadProbes
-lazy from scenarios.drill.report.saved_drill import ENDED_EARLY
-lazy from scenarios.drill.trainee.queries import format_help
-lazy from scenarios.drill.trainee.text_prompt import TextPrompt
+lazy from scenarios.drill.launch.attach import serve_drill
+lazy from scenarios.drill.launch.checkpoints import checkpointing
+lazy from scenarios.drill.launch.factory import create_session
+lazy from scenarios.drill.prompt.queries import format_help
+lazy from scenarios.drill.prompt.text_prompt import TextPrompt
+lazy from scenarios.drill.saved.saved_drill import ENDED_EARLY
 lazy from tui.cli.wrapping import wrap_labelled
 
 if TYPE_CHECKING:
     from scenarios.drill.engine.driver import Servers
-    from scenarios.drill.engine.log import DrillLog
-    from scenarios.drill.engine.plan import Plan
     from scenarios.drill.engine.session import DrillSession
-    from scenarios.drill.trainee.actions import DrillAction
+    from scenarios.drill.model.actions import DrillAction
+    from scenarios.drill.model.log import DrillLog
+    from scenarios.drill.model.plan import Plan
     from scenarios.spec.model import IncidentSpec
     from tui.modes.drill.run import DrillOptions
 

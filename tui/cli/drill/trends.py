@@ -13,7 +13,7 @@ from scenarios.drill.report.attempt_table import Attempt
 from scenarios.drill.report.attempts import identify_cause, measure_attempt
 from scenarios.drill.report.lasting_changes import format_change_cell
 from scenarios.drill.report.results import Result
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.saved_drill import SavedDrill
 from tui.cli.wrapping import output_width, wrap_labelled
 
 _ATTEMPTS_SHOWN_MAX = 3  # more do not fit in 80 columns

@@ -32,10 +32,10 @@ from tui.cli.incident.run_in_series import run_autoscaled, run_one
 from tui.cli.user_paths import effects_home
 from tui.widgets.drawing.spans import join_names
 lazy from scenarios.catalog import load_incident
-lazy from scenarios.drill import effects as e
-lazy from scenarios.drill.effects import SHIPPED_FILE, save
-lazy from scenarios.drill.engine.batch_result import SERVED_MIN
-lazy from scenarios.drill.engine.releases import are_compatible
+lazy from scenarios.drill.model.batch_result import SERVED_MIN
+lazy from scenarios.drill.model.releases import are_compatible
+lazy from scenarios.drill.scoring import effects as e
+lazy from scenarios.drill.scoring.effects import SHIPPED_FILE, save
 lazy from scenarios.records.outcome import variant_name
 lazy from scenarios.run.external_servers import why_unusable
 lazy from scenarios.run.runner import RunOptions, choose_seed
@@ -44,7 +44,7 @@ lazy from scenarios.verdict.drill_warnings import served_warning
 lazy from scenarios.verdict.matrix import build_run_result, build_table, format_matrix, name_of_run, skip_reason_by_run
 
 if TYPE_CHECKING:
-    from scenarios.drill.effects import Effects
+    from scenarios.drill.scoring.effects import Effects
     from scenarios.records.outcome import Outcome
     from scenarios.spec.model import IncidentSpec
     from scenarios.verdict.matrix import RunResult

@@ -22,8 +22,8 @@ from tui.cli.incident.options import (
 from tui.cli.incident.run_in_series import run_one, run_with_repeats
 from tui.cli.wrapping import output_width, wrap_report
 lazy from scenarios.catalog import load_incident
-lazy from scenarios.drill.effects import load_minimal_fix
-lazy from scenarios.drill.engine.batch_result import SERVED_MIN
+lazy from scenarios.drill.model.batch_result import SERVED_MIN
+lazy from scenarios.drill.scoring.effects import load_minimal_fix
 lazy from scenarios.records.outcome import variant_name
 lazy from scenarios.run.runner import RunOptions, choose_seed
 lazy from scenarios.verdict.drill_warnings import served_warning, unmatched_source_warnings

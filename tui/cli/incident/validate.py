@@ -16,7 +16,7 @@ from tui.cli.incident.options import JSON_OPTION, complete_incident, print_progr
 from tui.cli.wrapping import wrap_report
 lazy from cluster.text.plaintext import mask_controls
 lazy from scenarios.catalog import incident_file, resolve_incident
-lazy from scenarios.drill.servers.loading.definition import load_server_drill
+lazy from scenarios.drill.servers.definition import load_server_drill
 lazy from scenarios.drill.servers.loading.files import has_causes_file
 lazy from scenarios.drill.servers.proof import is_pageless, prove_cause
 lazy from scenarios.packs.discovery import SPEC_FILE, find_incidents, incident_directory, looks_like_path

@@ -13,11 +13,11 @@ from cluster.runtime.extras import install_command
 from cluster.text.escaping import quote_path
 from cluster.user_systems.server_spec import build_server_spec
 from scenarios.catalog import CatalogEntry, command_argument, list_entries, load_incident
-from scenarios.drill.engine.plan import LEVELS
-from scenarios.drill.engine.resumable import is_active_checkpoint
+from scenarios.drill.model.plan import LEVELS
 from scenarios.drill.report.lasting_changes import find_lasting_changes
-from scenarios.drill.report.saved_drill import read as read_drill
-from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.saved.resumable import is_active_checkpoint
+from scenarios.drill.saved.saved_drill import read as read_drill
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.loading.systems import SYSTEMS
 from scenarios.records.outcome import variant_name
 from scenarios.talks.loading import SHIPPED_TALKS, load_talk

@@ -33,7 +33,7 @@ lazy from cluster.processes.rundir import base_dir
 lazy from cluster.user_systems.sim.runtimes.choice import try_python_shim
 lazy from cluster.user_systems.sim.runtimes.native.build import explain_unavailable
 lazy from scenarios.backends.redis.embedded import find_server_program
-lazy from scenarios.drill.servers.loading.definition import load_server_drill
+lazy from scenarios.drill.servers.definition import load_server_drill
 lazy from scenarios.drill.servers.loading.systems import SYSTEMS
 
 FSYNC_SAMPLES = 20

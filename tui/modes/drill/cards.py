@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from cluster.telemetry.queries.memoize import memoize_last
 from scenarios.drill.lab.observer import DISK_LATENCY, PEER_RTT, REPLICATION_LAG
-from scenarios.drill.trainee.log_lines import ObservedLine
+from scenarios.drill.model.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC, ObservedProcess
 from scenarios.drill.trainee.trends import BatchState
 from scenarios.spec.drill import Component

@@ -6,8 +6,8 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.trainee.actions import Verb, to_display_name
-from scenarios.drill.trainee.queries import split_command
+from scenarios.drill.model.actions import Verb, to_display_name
+from scenarios.drill.prompt.queries import split_command
 from tui.modes.drill.state import CONSOLE_PANES, DrillState
 from tui.modes.drill.view import DrillView
 from tui.shell import reducer as r

@@ -10,8 +10,8 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from scenarios.drill.trainee.actions import NO_SHELL, Verb
-from scenarios.drill.trainee.queries import split_command
+from scenarios.drill.model.actions import NO_SHELL, Verb
+from scenarios.drill.prompt.queries import split_command
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext, Drill
 from tui.modes.drill.dialog_controls import DialogControls

@@ -7,11 +7,11 @@ each batch.
 from collections.abc import Sequence
 
 from scenarios.catalog import command_argument
-from scenarios.drill.effects import Effects, Measurement
-from scenarios.drill.engine.action_records import last_action
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.setting_change import setting_name
-from scenarios.drill.lab.faults import LAB
+from scenarios.drill.model.action_records import last_action
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.plan import LAB
+from scenarios.drill.model.setting_change import setting_name
 from scenarios.drill.report.attempts import list_attempts
 from scenarios.drill.report.debrief.change_notes import describe_partial_mitigation
 from scenarios.drill.report.debrief.diagnosis import (
@@ -27,10 +27,10 @@ from scenarios.drill.report.debrief.score_breakdown import explain_incomparabili
 from scenarios.drill.report.debrief.timeline import build_timeline, list_injected_faults
 from scenarios.drill.report.postmortem.action_items import list_action_items, list_untracked_fixes
 from scenarios.drill.report.postmortem.facts import IncidentFacts
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.saved_drill import SavedDrill
+from scenarios.drill.scoring.effects import Effects, Measurement
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.rating import Rating
-from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief_view import (
     Debrief,

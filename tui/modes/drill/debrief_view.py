@@ -2,7 +2,7 @@
 
 import msgspec
 
-from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.model.server_outcome import ServerOutcome
 from scenarios.drill.report.attempt_table import Attempt
 from scenarios.drill.report.review_model import Review
 from scenarios.drill.scoring.rating import Rating

@@ -4,7 +4,7 @@ In a dialog, the trainee selects or confirms something, such as a root cause, a 
 the trainee types free text, such as a status update. Submitting either normally executes a drill command.
 """
 
-from scenarios.drill.trainee.actions import LineId
+from scenarios.drill.model.actions import LineId
 from scenarios.drill.trainee.overview import SEVERITIES
 from tui.modes.drill.console_context import ConsoleContext
 from tui.modes.drill.log_controls import LogControls

@@ -3,7 +3,7 @@
 An *event* is a kind of log line, as counted in the METRICS pane.
 """
 
-from scenarios.drill.trainee.actions import LineId
+from scenarios.drill.model.actions import LineId
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext
 from tui.modes.drill.panes import grouped_log, log

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.drill.report.results import spec_for_reports
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.run import build_batch_view, save_post_mortem

@@ -24,38 +24,37 @@ from msgspec.structs import replace
 from cluster.core.errors import FaultlineError, UsageError, innermost_error
 from cluster.text.durations import format_minutes
 from cluster.text.output_files import list_numbered_paths, save_new_output
-from scenarios.drill.effects import load_effects
-from scenarios.drill.engine.action_records import last_diagnosis
 from scenarios.drill.engine.alerting import list_alerts
-from scenarios.drill.engine.attach import serve_drill
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.batch_states import batch_state
-from scenarios.drill.engine.checkpoints import checkpointing
-from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.engine.host_load import LoadProbes
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.plan import Plan
-from scenarios.drill.engine.recovery import clean_streak_start_s
-from scenarios.drill.engine.resumable import ClaimedCheckpoint
 from scenarios.drill.engine.session import DrillSession
-from scenarios.drill.engine.setting_change import setting_name
-from scenarios.drill.engine.team import Member, Team
-from scenarios.drill.lab.faults import LAB
 from scenarios.drill.lab.operations import REPAIR, REPAIR_DURATION_S
+from scenarios.drill.launch.attach import serve_drill
+from scenarios.drill.launch.checkpoints import checkpointing
+from scenarios.drill.launch.factory import create_session, load_drill_spec, plan_drill
+from scenarios.drill.model.action_records import last_diagnosis
+from scenarios.drill.model.actions import LineId, Verb, parse_action
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.plan import LAB, Plan
+from scenarios.drill.model.recovery import clean_streak_start_s
+from scenarios.drill.model.setting_change import setting_name
+from scenarios.drill.model.team import Member, Team
+from scenarios.drill.prompt.batch_states import batch_state
+from scenarios.drill.prompt.completion import complete_line, explain_line
+from scenarios.drill.prompt.log_archive import archive_logs
 from scenarios.drill.report.history import load_all, save, score_and_save
 from scenarios.drill.report.postmortem import render_postmortem
-from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
+from scenarios.drill.saved.resumable import ClaimedCheckpoint
+from scenarios.drill.saved.saved_drill import ENDED_EARLY, QUIT, SavedDrill
+from scenarios.drill.scoring.effects import load_effects
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import HINT_COST
 from scenarios.drill.scoring.targets import target_times
-from scenarios.drill.servers.loading.definition import build_survey_lab
+from scenarios.drill.servers.definition import build_survey_lab
 from scenarios.drill.servers.loading.model import ServerDrill
 from scenarios.drill.servers.own.preparation import prepare_drill
 from scenarios.drill.servers.planning import build_spec
 from scenarios.drill.servers.progress import load_next_drill
-from scenarios.drill.trainee.actions import LineId, Verb, parse_action
-from scenarios.drill.trainee.completion import complete_line, explain_line
-from scenarios.drill.trainee.log_archive import archive_logs
 from scenarios.drill.trainee.log_groups import LogGroup, group_lines
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.drill.trainee.overview import describe_service

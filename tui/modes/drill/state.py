@@ -2,7 +2,7 @@
 
 from typing import Literal
 
-from scenarios.drill.trainee.log_lines import LogEntry
+from scenarios.drill.model.log_lines import LogEntry
 from tui.state import ModeState
 
 CONSOLE_SCREEN = "console"  # the on-call console, as `UiState.screen` names it

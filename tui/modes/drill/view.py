@@ -7,10 +7,10 @@ from itertools import takewhile
 
 import msgspec
 
-from scenarios.drill.engine.questions import Question
+from scenarios.drill.model.log_lines import LogEntry
+from scenarios.drill.model.questions import Question
 from scenarios.drill.trainee.countdown import Wait
 from scenarios.drill.trainee.log_groups import LogGroup
-from scenarios.drill.trainee.log_lines import LogEntry
 from scenarios.drill.trainee.observations import NS, AlertState, BatchObservation, Change, Outcomes
 from scenarios.drill.trainee.routes import RouteState
 from scenarios.drill.trainee.search import SearchResult

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from cluster.core.errors import UsageError
 from scenarios.catalog import CatalogEntry as ListedIncident
 from scenarios.catalog import find_entry
-from scenarios.drill.effects import load_minimal_fix
+from scenarios.drill.scoring.effects import load_minimal_fix
 from scenarios.records import Records, RecordsDamaged
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.questions import build_questions

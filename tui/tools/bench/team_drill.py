@@ -26,7 +26,7 @@ import msgspec
 import psutil
 
 from cluster.core.errors import EnvironmentFailed
-from scenarios.drill.engine.team import RESPONDERS_MAX
+from scenarios.drill.model.team import RESPONDERS_MAX
 from scenarios.drill.report.history import load_all
 from tui.tools.bench.pilot import dashboard_environment
 from tui.tools.bench.report import Progress, Report, Summary, Target, summarise, table

@@ -10,11 +10,11 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from cluster.text.durations import format_minutes
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.batch_result import describe_batch
-from scenarios.drill.engine.log import REPEAT_LABEL, DrillLog, is_repeat_alert
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import LineId, Verb
+from scenarios.drill.model.batch_result import describe_batch
+from scenarios.drill.model.log import REPEAT_LABEL, DrillLog, is_repeat_alert
 from scenarios.drill.report.debrief.diagnosis import format_accepted_details
-from scenarios.drill.trainee.actions import LineId, Verb
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import DrillView

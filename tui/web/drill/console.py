@@ -22,7 +22,7 @@ from rich.cells import set_cell_size
 from cluster.lab.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.drill.engine.host_access import OPERATOR_ONLY
-from scenarios.drill.engine.team import Member, Role
+from scenarios.drill.model.team import Member, Role
 from tui.modes.drill.layout import PaneBox
 from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.shell import reducer as r

@@ -11,8 +11,8 @@ from functools import partial
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.engine.team import Role
-from scenarios.drill.trainee.queries import split_command
+from scenarios.drill.model.team import Role
+from scenarios.drill.prompt.queries import split_command
 from tui.modes.drill.controller import DrillController
 from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.state import CONSOLE_SCREEN

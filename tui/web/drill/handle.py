@@ -8,9 +8,9 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from scenarios.drill.engine.host_access import OPERATOR_ONLY
-from scenarios.drill.engine.team import Member, NotPermitted, Role
-from scenarios.drill.trainee.actions import VERBS
-from scenarios.drill.trainee.queries import split_command
+from scenarios.drill.model.actions import VERBS
+from scenarios.drill.model.team import Member, NotPermitted, Role
+from scenarios.drill.prompt.queries import split_command
 from tui.modes.drill.handle import DrillHandle
 from tui.modes.drill.view import DrillView
 from tui.web.drill.shared import SharedDrill

@@ -1,6 +1,6 @@
 """Declares the keys that a team drill adds to a single-user drill, and builds the footer that lists the keys."""
 
-from scenarios.drill.engine.team import RESPONDERS_MAX
+from scenarios.drill.model.team import RESPONDERS_MAX
 from tui.modes.drill import keys as drill_keys
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.shell.action import Action

@@ -9,7 +9,7 @@ from itertools import chain
 from rich.cells import cell_len, set_cell_size
 
 from cluster.text.durations import format_minutes
-from scenarios.drill.engine.team import Role
+from scenarios.drill.model.team import Role
 from tui.modes.drill.panes import console_narrator, debrief_narrator
 from tui.modes.drill.state import DrillState
 from tui.state import Row, Span, UiState

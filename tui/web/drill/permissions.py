@@ -10,7 +10,7 @@ until it is listed here. In addition, `drill.engine.team` checks the role for ev
 from collections.abc import Mapping
 from typing import Final
 
-from scenarios.drill.engine.team import Role
+from scenarios.drill.model.team import Role
 
 # The actions that affect only the user's own console, not the drill.
 _READING: Final = frozenset(

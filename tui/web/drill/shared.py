@@ -14,8 +14,8 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.engine.instructor import Instructor
-from scenarios.drill.engine.team import Member, NotPermitted, Role, Team
+from scenarios.drill.launch.instructor import Instructor
+from scenarios.drill.model.team import Member, NotPermitted, Role, Team
 from scenarios.drill.report.postmortem import render_postmortem, render_timeline
 from tui.modes.drill.run import DrillOptions, DrillRun
 from tui.modes.drill.view import DrillView

@@ -13,7 +13,7 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Final
 
-from scenarios.drill.engine.team import Member, Role
+from scenarios.drill.model.team import Member, Role
 from tui.browser.frames import Frame, build_frame
 from tui.web.channel import Channel, RenderBudget
 from tui.web.drill.console import BrowserConsole

@@ -4,7 +4,7 @@ from typing import Literal
 
 import msgspec
 
-from scenarios.drill.engine.team import Member, Role
+from scenarios.drill.model.team import Member, Role
 from tui.modes.drill.view import NO_DRILL, DrillView
 from tui.state import ModeState, ModeView
 

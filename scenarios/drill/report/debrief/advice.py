@@ -6,7 +6,7 @@ from itertools import islice
 
 from scenarios.drill.report.debrief.repairs import find_suspects
 from scenarios.drill.report.review_model import Step
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.score import Reason
 from scenarios.spec.model import IncidentSpec
 

@@ -1,14 +1,14 @@
 """Writes the note that follows each of the trainee's setting changes in a drill's report.
 
 An example is "needless; when tested alone: no effect". "needless" is the `Assessment` that the change received when the
-drill was scored. "no effect" is the `Rating` from a separate run with only that change (see `scenarios.drill.effects`).
+drill was scored. "no effect" is the `Rating` from a separate run with only that change (see `scoring.effects`).
 """
 
-from scenarios.drill.effects import Effects
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.setting_change import SettingChange
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.setting_change import SettingChange
+from scenarios.drill.saved.saved_drill import SavedDrill
+from scenarios.drill.scoring.effects import Effects
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.score import Assessment
 

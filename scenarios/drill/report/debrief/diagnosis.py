@@ -2,11 +2,11 @@
 
 from collections.abc import Sequence
 
-from scenarios.drill.engine.action_records import current_pins, last_action
-from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.lab import causes
-from scenarios.drill.lab.faults import LAB
-from scenarios.drill.trainee.actions import Verb
+from scenarios.drill.model.action_records import current_pins, last_action
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.plan import LAB
 from scenarios.spec.model import IncidentSpec
 
 _DETAILS_SHOWN_MAX = 5

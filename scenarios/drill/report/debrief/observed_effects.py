@@ -9,13 +9,13 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from cluster.text.phrases import format_count
-from scenarios.drill.effects import SERVED_TOLERANCE
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.batch_result import SERVED_MIN, BatchResult
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.setting_change import SettingChange
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.batch_result import SERVED_MIN, BatchResult
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.setting_change import SettingChange
+from scenarios.drill.scoring.effects import SERVED_TOLERANCE
 from scenarios.drill.scoring.impact_units import ImpactMeter
-from scenarios.drill.trainee.actions import Verb
 
 
 class ObservedEffect(NamedTuple):

@@ -4,9 +4,9 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from scenarios.drill.engine.changes import list_changes
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.plan import Plan
-from scenarios.drill.engine.setting_change import SettingChange, setting_name
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.plan import Plan
+from scenarios.drill.model.setting_change import SettingChange, setting_name
 from scenarios.drill.trainee.observations import Change
 
 

@@ -4,9 +4,10 @@ from collections.abc import Iterator
 from math import inf
 
 from cluster.text.phrases import format_count, join_words
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.server_outcome import (
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.server_outcome import (
     AddedOutage,
     ApplicationFinding,
     ApplicationOutcome,
@@ -17,7 +18,6 @@ from scenarios.drill.engine.server_outcome import (
     TrialResult,
 )
 from scenarios.drill.scoring.rules import servers
-from scenarios.drill.trainee.actions import Verb
 
 _SUSPECTS_SHOWN_MAX = 6
 

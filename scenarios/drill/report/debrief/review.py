@@ -5,18 +5,18 @@ from itertools import zip_longest
 
 from cluster.text.durations import format_minutes
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.server_outcome import ApplicationOutcome, ServerOutcome
-from scenarios.drill.engine.setting_change import setting_name
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.server_outcome import ApplicationOutcome, ServerOutcome
+from scenarios.drill.model.setting_change import setting_name
 from scenarios.drill.report.debrief import repairs
 from scenarios.drill.report.debrief.advice import choose_advice, list_questions
 from scenarios.drill.report.debrief.steps import list_steps
 from scenarios.drill.report.lasting_changes import LastingChanges, find_lasting_changes
 from scenarios.drill.report.review_model import ImpactPeriod, Review, Statement
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
 from scenarios.drill.scoring.score import Assessment
-from scenarios.drill.trainee.actions import Verb
 from scenarios.drill.trainee.shell_effects import is_read_only
 from scenarios.spec.model import IncidentSpec
 

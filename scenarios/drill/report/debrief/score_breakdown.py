@@ -6,12 +6,12 @@ The score is the sum of several parts, such as diagnosis and recovery, minus pen
 from typing import NamedTuple
 
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.recovery import RECOVERY_BATCHES
-from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.recovery import RECOVERY_BATCHES
+from scenarios.drill.model.server_outcome import ServerOutcome
 from scenarios.drill.report.debrief.repairs import describe_failover, describe_trial
 from scenarios.drill.report.response_figures import late_after_s, list_late_batches, target_times_s
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
 from scenarios.drill.scoring.score import (
     ACK_PART,

@@ -8,14 +8,14 @@ from math import ceil
 from typing import NamedTuple
 
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.server_outcome import Outage
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.server_outcome import Outage
 from scenarios.drill.report.debrief.observed_effects import ChangeGroup, group_changes
 from scenarios.drill.report.debrief.repairs import find_suspects, list_commands
 from scenarios.drill.report.review_model import Statement, Step, Tone
 from scenarios.drill.scoring.impact_units import ImpactMeter, format_duration
-from scenarios.drill.trainee.actions import Verb
 from scenarios.drill.trainee.shell_effects import Effect, classify, is_read_only
 
 _STEP_GAP_S = 4.0  # a shorter pause has too few requests to show what the command before it did

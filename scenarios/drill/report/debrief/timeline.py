@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from itertools import groupby, pairwise
 from pathlib import Path
 
-from scenarios.drill.engine.batch_result import BatchResult, describe_scale_change
-from scenarios.drill.engine.log import DrillLog, is_repeat_alert
-from scenarios.drill.engine.plan import Plan
+from scenarios.drill.model.batch_result import BatchResult, describe_scale_change
+from scenarios.drill.model.log import DrillLog, is_repeat_alert
+from scenarios.drill.model.plan import Plan
 from scenarios.drill.report.debrief.releases import describe_release, list_release_events
 from scenarios.drill.report.debrief.repairs import list_availability_events
 from scenarios.drill.scoring.impact_units import ImpactMeter

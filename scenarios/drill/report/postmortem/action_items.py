@@ -8,7 +8,7 @@ The items come from two sources:
 - The events of the drill. The responder may have made other changes, left the fix incomplete, received no alert, or
   left customer impact to remediate.
 
-The *minimal fix* is the smallest set of changes that was measured to end the incident (see `scenarios.drill.effects`).
+The *minimal fix* is the smallest set of changes that was measured to end the incident (see `scoring.effects`).
 """
 
 import re
@@ -17,8 +17,9 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.server_outcome import Inspection, ServerOutcome
-from scenarios.drill.engine.setting_change import SettingChange, setting_name
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.server_outcome import Inspection, ServerOutcome
+from scenarios.drill.model.setting_change import SettingChange, setting_name
 from scenarios.drill.report.debrief.change_notes import look_up_rating, was_clean_with
 from scenarios.drill.report.debrief.releases import ReleaseRole, list_release_events
 from scenarios.drill.report.postmortem.facts import IncidentFacts
@@ -26,7 +27,6 @@ from scenarios.drill.report.postmortem.phrases import as_sentence
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.scoring.score import Assessment
-from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.drill import ActionItem as Recommendation
 
 _ASSIGNMENT = re.compile(r"\b\w+=[\w+.-]*\w")

@@ -9,8 +9,10 @@ from functools import partial
 
 from cluster.text.escaping import escape_markdown, markdown_code
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.action_records import ActionRecord, current_pins, last_action, last_diagnosis
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.model.action_records import ActionRecord, current_pins, last_action, last_diagnosis
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import distinct_examples
 from scenarios.drill.report.debrief.change_notes import annotate_change
 from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis, format_accepted_details, last_note
 from scenarios.drill.report.debrief.observed_effects import group_changes
@@ -32,11 +34,9 @@ from scenarios.drill.report.postmortem.action_items import list_action_items, li
 from scenarios.drill.report.postmortem.facts import IncidentFacts, recorded_impact_s
 from scenarios.drill.report.postmortem.phrases import as_sentence, capitalize, format_batches
 from scenarios.drill.report.postmortem.timeline import describe_alert, describe_change, list_events
-from scenarios.drill.report.saved_drill import SavedDrill
-from scenarios.drill.scoring.ground_truth import distinct_examples
+from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactSource, format_duration
 from scenarios.drill.scoring.rules.assessment import is_change
-from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.model import IncidentSpec
 
 Section = Callable[[IncidentFacts], Iterable[str]]

@@ -14,18 +14,18 @@ trainee *resolves* it with the `resolve` command.
 from collections.abc import Iterable
 
 from cluster.text.durations import format_minutes
-from scenarios.drill.effects import is_measured_fix
-from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, last_action, last_diagnosis
-from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY
-from scenarios.drill.engine.recovery import RECOVERY_BATCHES, clean_streak_start_s, is_resolve_accepted
-from scenarios.drill.lab.faults import LAB
 from scenarios.drill.lab.operations import REPAIR
+from scenarios.drill.model.action_records import ActionOutcome, ActionRecord, last_action, last_diagnosis
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.plan import LAB
+from scenarios.drill.model.recovery import RECOVERY_BATCHES, clean_streak_start_s, is_resolve_accepted
 from scenarios.drill.report.lasting_changes import find_lasting_changes
 from scenarios.drill.report.response_figures import mitigation_time_s
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.saved.saved_drill import SavedDrill
+from scenarios.drill.scoring.effects import is_measured_fix
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
-from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.model import IncidentSpec
 
 

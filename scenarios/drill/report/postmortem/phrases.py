@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from itertools import groupby
 
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.model.batch_result import BatchResult
 
 
 def format_batches(batches: Iterable[BatchResult]) -> str:

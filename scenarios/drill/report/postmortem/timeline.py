@@ -9,17 +9,17 @@ from itertools import groupby
 from typing import NamedTuple
 
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.action_records import ActionRecord, last_action
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.recovery import RECOVERY_BATCHES
+from scenarios.drill.model.action_records import ActionRecord, last_action
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.recovery import RECOVERY_BATCHES
 from scenarios.drill.report.debrief.releases import describe_release, list_release_events
 from scenarios.drill.report.debrief.repairs import list_availability_events
 from scenarios.drill.report.debrief.timeline import list_distinct_alerts, list_scale_changes, qualify_alert
 from scenarios.drill.report.postmortem.facts import IncidentFacts
 from scenarios.drill.report.postmortem.phrases import capitalize, format_batches
 from scenarios.drill.scoring.impact_units import format_duration
-from scenarios.drill.trainee.actions import Verb
 from scenarios.records.outcome import AlertFired
 
 _TimedText = tuple[float, str]  # seconds since the drill started, and what happened

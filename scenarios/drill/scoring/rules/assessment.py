@@ -10,14 +10,14 @@ Invariant: a change that may have contributed to the recovery is never assessed 
 
 from collections.abc import Sequence
 
-from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.recovery import clean_streak_start_s
-from scenarios.drill.engine.setting_change import SettingChange, setting_name
+from scenarios.drill.model.action_records import ActionOutcome, ActionRecord
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.recovery import clean_streak_start_s
+from scenarios.drill.model.setting_change import SettingChange, setting_name
 from scenarios.drill.scoring.rules.impact import relative_impact
 from scenarios.drill.scoring.score import AssessedChange, Assessment
-from scenarios.drill.trainee.actions import Verb
 
 # Thresholds for the impact after a change, divided by the impact before it. The margin for an increase is wider,
 # because violation counts vary.

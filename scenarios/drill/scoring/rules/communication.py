@@ -7,16 +7,16 @@ import re
 from collections.abc import Iterator
 
 from cluster.text.durations import format_minutes
-from scenarios.drill.engine.action_records import answers_to
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.questions import Answer, Question, Topic, parse_answer
-from scenarios.drill.scoring.ground_truth import total_impact
+from scenarios.drill.model.action_records import answers_to
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import total_impact
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.questions import Answer, Question, Topic, parse_answer
 from scenarios.drill.scoring.rules.assessment import mitigation_time_s
 from scenarios.drill.scoring.rules.timeliness import late_deduction, longest_update_gap_s
 from scenarios.drill.scoring.score import COMMUNICATION_PART, Deduction, Reason, ResponseTimes
 from scenarios.drill.scoring.targets import target_times
-from scenarios.drill.trainee.actions import Verb
 
 ANSWER_POINTS = 4  # shared by the questions, if there are any. The severity and the updates share the other points.
 COUNT_TOLERANCE_FACTOR = 2  # a count is roughly right from half of the true count to twice that

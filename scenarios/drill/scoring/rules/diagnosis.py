@@ -5,19 +5,19 @@ Full points need the correct root cause, evidence that supports it, and the corr
 
 from collections.abc import Iterator, Sequence
 
-from scenarios.drill.engine.action_records import (
+from scenarios.drill.model.action_records import (
     action_times_s,
     current_pins,
     last_action,
     last_action_index,
     last_diagnosis,
 )
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.scoring.ground_truth import matches_detail
+from scenarios.drill.model.actions import LineId, Verb
+from scenarios.drill.model.ground_truth import matches_detail
+from scenarios.drill.model.log import DrillLog
 from scenarios.drill.scoring.rules.evidence import RELEVANT_LINES_COUNTED_MAX, supports_diagnosis
 from scenarios.drill.scoring.score import DIAGNOSIS_PART, AssessedPin, Deduction, Reason
 from scenarios.drill.scoring.server_detail import matches_server_detail
-from scenarios.drill.trainee.actions import LineId, Verb
 
 DETAIL_POINTS = 10  # the part of the diagnosis points that the detail is worth
 # The share of the diagnosis points that is lost if no evidence supports the correct root cause.

@@ -6,10 +6,10 @@ pins that are relevant. For example, three relevant lines and one irrelevant lin
 
 from collections.abc import Iterator, Sequence
 
-from scenarios.drill.engine.action_records import current_pins
-from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.model.action_records import current_pins
+from scenarios.drill.model.actions import LineId
+from scenarios.drill.model.log import DrillLog
 from scenarios.drill.scoring.score import EVIDENCE_PART, AssessedPin, Deduction, Reason
-from scenarios.drill.trainee.actions import LineId
 
 RELEVANT_LINES_REQUIRED = 2  # for full points
 # At most this many pins count as relevant. Each further pin lowers the precision, as if it were irrelevant.

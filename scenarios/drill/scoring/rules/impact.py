@@ -13,10 +13,10 @@ from collections.abc import Iterable, Iterator
 from itertools import pairwise
 from statistics import fmean
 
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.recovery import clean_streak_start_s
-from scenarios.drill.scoring.ground_truth import weigh_violations
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import weigh_violations
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.recovery import clean_streak_start_s
 from scenarios.drill.scoring.score import IMPACT_PART, CustomerImpact, Deduction, Reason
 from scenarios.drill.scoring.targets import target_times
 

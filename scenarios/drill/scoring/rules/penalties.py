@@ -4,10 +4,10 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.recovery import is_resolve_accepted
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.recovery import is_resolve_accepted
 from scenarios.drill.scoring.score import HINT_COST, AssessedChange, Assessment, Deduction, Reason
-from scenarios.drill.trainee.actions import Verb
 
 # The points subtracted per occurrence.
 PENALTY_POINTS = {

@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.model.server_outcome import ServerOutcome
 from scenarios.drill.scoring.rules.penalties import PENALTY_POINTS
 from scenarios.drill.scoring.score import IMPACT_PART, RECOVERY_PART, Deduction, Reason, Score
 

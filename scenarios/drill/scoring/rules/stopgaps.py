@@ -10,10 +10,11 @@ from statistics import fmean
 from typing import NamedTuple
 
 from cluster.text.phrases import format_count
-from scenarios.drill.effects import SERVED_TOLERANCE
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.scoring.ground_truth import MITIGATION_SERVED_RATIO_MIN
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import MITIGATION_SERVED_RATIO_MIN
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.scoring.effects import SERVED_TOLERANCE
 from scenarios.drill.scoring.rules import impact, timeliness
 from scenarios.drill.scoring.rules.assessment import IMPROVED_IMPACT_RATIO_MAX, assess_changes, is_idle_restart
 from scenarios.drill.scoring.rules.impact import RELATIVE_IMPACT_MIN, relative_impact, response_start_s
@@ -28,7 +29,6 @@ from scenarios.drill.scoring.score import (
     score_for_time,
 )
 from scenarios.drill.scoring.targets import target_times
-from scenarios.drill.trainee.actions import Verb
 
 RECOVERY_SHARE_MAX = 1 / 2  # the share of the recovery points that a stopgap can earn
 

@@ -13,8 +13,9 @@ loses all of them.
 from collections.abc import Iterator
 from itertools import pairwise
 
-from scenarios.drill.engine.action_records import action_times_s
-from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.model.action_records import action_times_s
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.log import DrillLog
 from scenarios.drill.scoring.rules.assessment import mitigation_time_s
 from scenarios.drill.scoring.rules.diagnosis import is_root_cause_correct
 from scenarios.drill.scoring.rules.impact import response_start_s
@@ -27,7 +28,6 @@ from scenarios.drill.scoring.score import (
     score_for_time,
 )
 from scenarios.drill.scoring.targets import target_times
-from scenarios.drill.trainee.actions import Verb
 
 
 def measure_response_times(log: DrillLog) -> ResponseTimes:

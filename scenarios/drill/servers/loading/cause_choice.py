@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from cluster.commands.normalization import match_name
 from cluster.core.errors import UsageError
-from scenarios.drill.engine.choices import Choice
+from scenarios.drill.model.choices import Choice
 from scenarios.drill.servers.loading.causes_file import (
     CausesFile,
 )

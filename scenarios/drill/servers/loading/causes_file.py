@@ -21,13 +21,13 @@ from cluster.text.input_files import read_text
 from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
 from cluster.text.patterns import compile_pattern
 from cluster.text.schema import SchemaCheck
-from scenarios.drill.engine.server_outcome import Diagnostic
+from scenarios.drill.model.server_outcome import Diagnostic
 from scenarios.drill.servers.alerts import BUILT_IN_ALERTS
 from scenarios.drill.servers.loading.extension import extend_document
 from scenarios.drill.servers.loading.requirements import Requirement
 from scenarios.drill.servers.loading.systems import SYSTEMS, find_shipped_files, normalize_system
+from scenarios.drill.servers.operation_usages import USAGES
 from scenarios.drill.servers.orders.deployment import FIRST_RELEASE, SETTINGS, Release, parse_settings
-from scenarios.drill.servers.shell.operations import USAGES
 from scenarios.spec.causes import RANDOM_CAUSE
 
 INVENTED_ORDERS = "invented_orders"  # the health check that `orders.list` adds

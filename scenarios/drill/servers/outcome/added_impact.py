@@ -15,8 +15,8 @@ from itertools import groupby, pairwise, takewhile
 from math import inf
 from statistics import fmean
 
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.server_outcome import AddedOutage
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.server_outcome import AddedOutage
 from scenarios.drill.servers.outcome.measurements import OUTAGE_GAP_S
 from scenarios.drill.servers.traffic import LATENCY_MAX_S, Request, Thresholds
 

@@ -15,7 +15,7 @@ from cluster.lab.session.commander import LabCommander
 from cluster.telemetry.queries.roster import find_running_leader
 from cluster.text.escaping import escape_line
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.server_outcome import Damage, FailoverResult
+from scenarios.drill.model.server_outcome import Damage, FailoverResult
 from scenarios.drill.servers.loading.causes_file import INVENTED_ORDERS, FailoverTable, HealthCheck
 from scenarios.drill.servers.orders.application import Application
 from scenarios.drill.servers.orders.ledger import Ledger

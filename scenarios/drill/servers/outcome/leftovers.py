@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator
 from cluster.lab.session.commander import LabCommander
 from cluster.telemetry.queries.roster import find_running_leader
 from cluster.text.phrases import join_words
-from scenarios.drill.engine.server_outcome import Leftover
+from scenarios.drill.model.server_outcome import Leftover
 from scenarios.drill.servers.loading.causes_file import PRIMARY
 from scenarios.drill.servers.orders.deployment import SETTINGS, Deployment
 

@@ -8,13 +8,13 @@ from itertools import groupby
 from cluster.text.escaping import escape_line
 from cluster.text.patterns import compile_pattern
 from cluster.user_systems.servers.matching import search
-from scenarios.drill.engine.server_outcome import DataLoss, Outage
-from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth
+from scenarios.drill.model.ground_truth import EvidenceExample, GroundTruth
+from scenarios.drill.model.log_lines import ObservedLine
+from scenarios.drill.model.server_outcome import DataLoss, Outage
 from scenarios.drill.servers.loading.causes_file import ServerCause
 from scenarios.drill.servers.log_names import APPLICATION
 from scenarios.drill.servers.orders.ledger import LostOrders
 from scenarios.drill.servers.traffic import Request
-from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import BatchObservation
 
 ALERT_LOG = "alerts"

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.host_load import LoadProbes, LoadSamples
-from scenarios.drill.engine.server_outcome import TrialResult
+from scenarios.drill.model.server_outcome import TrialResult
 from scenarios.drill.servers.loading.causes_file import Trial
 from scenarios.drill.servers.outcome.inspection import ScriptRunner
 from scenarios.drill.servers.shell.shells import SCRIPT_TIMEOUT_S

@@ -15,7 +15,7 @@ from cluster.server_file.model import ServerFile
 from cluster.telemetry.event_types.traffic import PHASE_FINISHED
 from cluster.telemetry.events import CheckStatusChanged, Event
 from cluster.text.escaping import escape_line
-from scenarios.drill.engine.server_outcome import ApplicationFinding, ApplicationOutcome
+from scenarios.drill.model.server_outcome import ApplicationFinding, ApplicationOutcome
 from scenarios.drill.servers.outcome.final_steps import FinalSteps
 
 # The trainee is waiting, so a check gets less time than its `within` may allow. An outage's backlog drains sooner.

@@ -19,7 +19,8 @@ from cluster.server_file.log_secrets import LogMasker
 from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.event_types.requests import RequestsLogged
 from cluster.telemetry.events import Event
-from scenarios.drill.engine.server_outcome import ApplicationOutcome, Inspection, ServerOutcome
+from scenarios.drill.model.log_lines import Level
+from scenarios.drill.model.server_outcome import ApplicationOutcome, Inspection, ServerOutcome
 from scenarios.drill.servers.alerts import WORK_STALLED
 from scenarios.drill.servers.log_names import REQUEST_LOG
 from scenarios.drill.servers.outcome.final_steps import FinalSteps
@@ -32,7 +33,6 @@ from scenarios.drill.servers.own.written_tables import WrittenTables
 from scenarios.drill.servers.shell.operations import ROUTES
 from scenarios.drill.servers.shell.shells import ScriptResult
 from scenarios.drill.servers.traffic import Clock, Connection, Request, ShellCommand, Thresholds
-from scenarios.drill.trainee.log_lines import Level
 from scenarios.drill.trainee.routes import RouteState, format_latency, format_routes
 
 _OPERATION = "request"

@@ -20,9 +20,9 @@ from cluster.runtime.platform.processes import read_process
 from cluster.server_file.passwords import mask_credentials, mask_shell_command
 from cluster.text.escaping import escape_line
 from cluster.text.phrases import shorten
-from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.trainee.actions import DrillAction, Verb
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import DrillAction, Verb
 
 COMMAND_CHARS_MAX = 2_000
 _EVENT_CHARS_MAX = 150

@@ -17,25 +17,15 @@ from cluster.telemetry.event_types.servers import ServerInfo
 from cluster.telemetry.queries.roster import find_running_leader
 from cluster.text.columns import align_columns
 from cluster.text.escaping import escape_line
+from scenarios.drill.model.actions import LineId
+from scenarios.drill.prompt.queries import HELP
 from scenarios.drill.servers.log_names import APPLICATION
+from scenarios.drill.servers.operation_usages import USAGES
 from scenarios.drill.servers.shell import firewall
 from scenarios.drill.servers.shell.volumes import Volumes
 from scenarios.drill.servers.traffic import ShellCommand
-from scenarios.drill.trainee.actions import LineId
-from scenarios.drill.trainee.queries import HELP
 
 ROUTES: Final = "routes"
-USAGES: Final = {
-    "status": ("status [NAME...]", "show the state, role and ports of the servers"),
-    "logs": ("logs NAME [-f] [-n N]", "show the end of a log; `logs` lists them"),
-    "start": ("start NAME...", "start servers; NAME can also be a group, or all"),
-    "stop": ("stop NAME...", "shut servers down"),
-    "restart": ("restart NAME...", "stop and start servers"),
-    "crash": ("crash NAME...", "kill servers with SIGKILL"),
-    "wipe": ("wipe NAME...", "empty the data directories of stopped servers"),
-    "primary": ("primary", "print the name of the primary or leader"),
-    "port": ("port NAME [PORT]", "print a server's port number"),
-}
 # A causes file may use these names for commands of its own.
 INFRASTRUCTURE_USAGES: Final = {
     APPLICATION: ("app, app help", "the application's releases, settings and pool"),

@@ -22,8 +22,9 @@ from cluster.text.columns import align_columns
 from cluster.text.escaping import escape_controls
 from scenarios.drill.servers.loading.causes_file import RUNBOOK_FILE, CausesFile, ShellTable
 from scenarios.drill.servers.log_names import APPLICATION
+from scenarios.drill.servers.operation_usages import USAGES
 from scenarios.drill.servers.shell.guard import FOLDER_NAME, SOCKET_NAME
-from scenarios.drill.servers.shell.operations import ACTIONS, INFRASTRUCTURE_USAGES, ROUTES, USAGES
+from scenarios.drill.servers.shell.operations import ACTIONS, INFRASTRUCTURE_USAGES, ROUTES
 from scenarios.drill.servers.shell.shells import IMPORT_ROOT
 
 _GREETING = """\

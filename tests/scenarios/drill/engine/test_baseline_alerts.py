@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_specs
-from scenarios.drill.engine.factory import plan_drill
 from scenarios.drill.engine.incident_driver import spec_sections_omitted_in_baseline
+from scenarios.drill.launch.factory import plan_drill
 from scenarios.records import Records
 from scenarios.spec.model import IncidentSpec
 from scenarios.verdict.metrics import replay_alerts

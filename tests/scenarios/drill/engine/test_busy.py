@@ -9,13 +9,13 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
 from scenarios.drill.engine import host_load
-from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.alerting import AlertMonitor
-from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, BatchResult
-from scenarios.drill.engine.factory import create_session, plan_drill
-from scenarios.drill.engine.log import DrillLog, unscored_reason
-from scenarios.drill.engine.plan import Batch
-from scenarios.drill.trainee.actions import DrillAction, Verb
+from scenarios.drill.launch.factory import create_session, plan_drill
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import DrillAction, Verb
+from scenarios.drill.model.batch_result import CANNOT_SLOW_DOWN, BatchResult
+from scenarios.drill.model.log import DrillLog, unscored_reason
+from scenarios.drill.model.plan import Batch
 from scenarios.drill.trainee.observations import TRAFFIC, BatchObservation, Signal
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch, signal_trends
 from scenarios.records.outcome import AlertFired

@@ -9,13 +9,13 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import create_session, load_drill_spec
-from scenarios.drill.engine.invitation import Invitation, list_invitations, publish_invitation
-from scenarios.drill.engine.plan import plan_incident_drill
-from scenarios.drill.engine.releases import planned_settings
-from scenarios.drill.engine.selection import find_seed, pick_cause
-from scenarios.drill.trainee.actions import parse_action
+from scenarios.drill.launch.factory import create_session, load_drill_spec
+from scenarios.drill.launch.invitation import Invitation, list_invitations, publish_invitation
+from scenarios.drill.launch.selection import find_seed, pick_cause
+from scenarios.drill.model.actions import parse_action
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.plan import plan_incident_drill
+from scenarios.drill.model.releases import planned_settings
 from scenarios.spec.causes import cause_names, parse_assignments, spec_for_cause
 from tests.scenarios.drill.evaluation.strategies import list_releases
 from tests.scenarios.drill.test_shipped_drills import TEXT_CHARS_MAX

@@ -7,10 +7,10 @@ from typing import Any, cast
 import pytest
 
 from cluster.core.errors import EnvironmentFailed
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
-from scenarios.drill.scoring.ground_truth import GroundTruth
-from scenarios.drill.trainee.actions import DrillAction, Verb
+from scenarios.drill.launch.factory import create_session, load_drill_spec, plan_drill
+from scenarios.drill.model.actions import DrillAction, Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth
 from scenarios.drill.trainee.observations import BatchObservation
 
 SPEC = load_drill_spec("hll-bad-merge", 7)

@@ -4,8 +4,8 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident
-from scenarios.drill.engine.factory import plan_drill
-from scenarios.drill.trainee.actions import DrillAction
+from scenarios.drill.launch.factory import plan_drill
+from scenarios.drill.model.actions import DrillAction
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 

@@ -9,14 +9,14 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.engine import resumable
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import plan_drill
-from scenarios.drill.report import history, saved_drill
-from scenarios.drill.scoring.ground_truth import GroundTruth
+from scenarios.drill.launch.factory import plan_drill
+from scenarios.drill.model.actions import parse_action
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth
+from scenarios.drill.model.log_lines import ObservedLine
+from scenarios.drill.report import history
+from scenarios.drill.saved import resumable, saved_drill
 from scenarios.drill.scoring.scorer import score_drill
-from scenarios.drill.trainee.actions import parse_action
-from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from scenarios.catalog import load_incident
-from scenarios.drill.engine.checkpoints import checkpointing
-from scenarios.drill.engine.factory import plan_drill
+from scenarios.drill.launch.checkpoints import checkpointing
+from scenarios.drill.launch.factory import plan_drill
 from scenarios.drill.report.history import load_all
 from tests.cluster.lab.supervisor.labs import ProcessWatcher, children_of, parent_of
 from tests.scenarios.drill.fakes import FakeSession

@@ -5,16 +5,16 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident
-from scenarios.drill.engine.action_records import ActionOutcome
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import load_drill_spec, plan_drill
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.questions import Topic
-from scenarios.drill.engine.releases import Decoy, planned_settings
-from scenarios.drill.engine.selection import SEEDED_SLUGS
+from scenarios.drill.launch.factory import load_drill_spec, plan_drill
+from scenarios.drill.launch.selection import SEEDED_SLUGS
+from scenarios.drill.model.action_records import ActionOutcome
+from scenarios.drill.model.actions import parse_action, parse_drill_script
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.questions import Topic
+from scenarios.drill.model.releases import Decoy, planned_settings
+from scenarios.drill.prompt.text_prompt import TextPrompt
 from scenarios.drill.report.debrief.releases import describe_release, list_release_events
-from scenarios.drill.trainee.actions import parse_action, parse_drill_script
-from scenarios.drill.trainee.text_prompt import TextPrompt
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.causes import cause_names
 from tests.marks import exhaustive_except

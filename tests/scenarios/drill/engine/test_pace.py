@@ -10,17 +10,17 @@ from scenarios.catalog import load_incident
 from scenarios.drill.engine import journal as journal_module
 from scenarios.drill.engine import script_player
 from scenarios.drill.engine import session as session_module
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.console import Console
 from scenarios.drill.engine.driver import APPLIES_NEXT_BATCH, DeferredEffect
-from scenarios.drill.engine.factory import plan_drill
 from scenarios.drill.engine.host_load import LoadSamples
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.engine.log import Rubric
 from scenarios.drill.engine.pace import Pace
 from scenarios.drill.engine.session import DrillSession
-from scenarios.drill.trainee.actions import DrillAction, Verb
-from scenarios.drill.trainee.console import Console
-from scenarios.drill.trainee.log_lines import ObservedLine
+from scenarios.drill.launch.factory import plan_drill
+from scenarios.drill.model.actions import DrillAction, Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.log import Rubric
+from scenarios.drill.model.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.servers.virtual_time import pass_virtual_time, run_in_virtual_time

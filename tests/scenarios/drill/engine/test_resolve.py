@@ -4,10 +4,10 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import plan_drill
-from scenarios.drill.trainee.actions import DrillAction
-from scenarios.drill.trainee.console import RERUN_NOTICE
+from scenarios.drill.engine.console import RERUN_NOTICE
+from scenarios.drill.launch.factory import plan_drill
+from scenarios.drill.model.actions import DrillAction
+from scenarios.drill.model.batch_result import BatchResult
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.drill.scoring.test_scoring import log

@@ -1,10 +1,10 @@
 """A drill's journal masks what people type, and a masked answer keeps its score. All secrets are made up."""
 
 from cluster.server_file.secret_references import hide_secrets
-from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.journal import Journal
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import DrillAction, Verb
 from scenarios.drill.scoring.server_detail import matches_server_detail
-from scenarios.drill.trainee.actions import DrillAction, Verb
 
 SECRETS = ("heron42", "egret42")
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.engine.plan import plan_incident_drill
+from scenarios.drill.model.plan import plan_incident_drill
 from tests.scenarios.faultline_runs import faultline
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]

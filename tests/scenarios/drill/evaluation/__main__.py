@@ -8,8 +8,8 @@ from statistics import fmean
 
 import click
 
-from scenarios.drill.engine.selection import SEEDED_SLUGS
-from scenarios.drill.lab.faults import LAB
+from scenarios.drill.launch.selection import SEEDED_SLUGS
+from scenarios.drill.model.plan import LAB
 from scenarios.drill.scoring.scorer import score_drill
 from tests.scenarios.drill.evaluation.real import create_real_trainee
 from tests.scenarios.drill.evaluation.simulation import simulate

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import click
 
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.plan import Plan
-from scenarios.drill.engine.questions import Question
-from scenarios.drill.trainee.actions import DrillAction
+from scenarios.drill.launch.factory import create_session, load_drill_spec, plan_drill
+from scenarios.drill.model.actions import DrillAction
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.plan import Plan
+from scenarios.drill.model.questions import Question
 from scenarios.spec.model import IncidentSpec
 from tests.scenarios.drill.evaluation.strategies import Strategy, play
 from tests.scenarios.drill.evaluation.trainee import Trainee

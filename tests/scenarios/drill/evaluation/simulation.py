@@ -14,23 +14,23 @@ from collections.abc import Mapping, Sequence
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.effects import Measurement, read_shipped
-from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, answers_to, current_pins, last_diagnosis
-from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.changes import hide_unlisted_releases, list_changes
-from scenarios.drill.engine.factory import load_drill_spec, plan_drill
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.plan import LEVELS, Batch, Plan
-from scenarios.drill.engine.questions import QUESTION_LEVEL_MIN, Question, next_question
-from scenarios.drill.engine.releases import are_compatible, planned_settings
-from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.lab.driver import REPAIR_DURATION_S
 from scenarios.drill.lab.faults import pick_fault
 from scenarios.drill.lab.truth import build_lab_rubric
-from scenarios.drill.scoring.ground_truth import GroundTruth
+from scenarios.drill.launch.factory import load_drill_spec, plan_drill
+from scenarios.drill.model.action_records import ActionOutcome, ActionRecord, answers_to, current_pins, last_diagnosis
+from scenarios.drill.model.actions import DrillAction, LineId, Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.plan import LEVELS, Batch, Plan
+from scenarios.drill.model.questions import QUESTION_LEVEL_MIN, Question, next_question
+from scenarios.drill.model.releases import are_compatible, planned_settings
+from scenarios.drill.model.setting_change import setting_name
+from scenarios.drill.scoring.effects import Measurement, read_shipped
 from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
-from scenarios.drill.trainee.actions import DrillAction, LineId, Verb
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.sources import KIND_FIELD_BY_FOLDER

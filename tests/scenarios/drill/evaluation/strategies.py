@@ -15,13 +15,13 @@ from contextlib import suppress
 from functools import cache
 
 from scenarios.catalog import load_incident
-from scenarios.drill.effects import changes_to_fixed_variant, load_minimal_fix
-from scenarios.drill.engine.factory import load_drill_spec
-from scenarios.drill.engine.plan import Plan, plan_incident_drill
-from scenarios.drill.engine.questions import Topic
-from scenarios.drill.engine.releases import planned_settings
 from scenarios.drill.lab.faults import NODES, pick_fault
-from scenarios.drill.trainee.actions import LineId, visible_processes
+from scenarios.drill.launch.factory import load_drill_spec
+from scenarios.drill.model.actions import LineId, visible_processes
+from scenarios.drill.model.plan import Plan, plan_incident_drill
+from scenarios.drill.model.questions import Topic
+from scenarios.drill.model.releases import planned_settings
+from scenarios.drill.scoring.effects import changes_to_fixed_variant, load_minimal_fix
 from scenarios.spec.causes import cause_names
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.sources import KIND_FIELD_BY_FOLDER

@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 
 from scenarios.catalog import load_incident
-from scenarios.drill.engine.selection import SEEDED_SLUGS
-from scenarios.drill.lab.faults import LAB
+from scenarios.drill.launch.selection import SEEDED_SLUGS
+from scenarios.drill.model.plan import LAB
 from scenarios.drill.scoring.scorer import score_drill
 from scenarios.spec.causes import cause_names
 from tests.scenarios.drill.evaluation.simulation import simulate

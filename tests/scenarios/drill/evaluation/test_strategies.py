@@ -5,12 +5,11 @@ from statistics import fmean
 import pytest
 from click.testing import CliRunner
 
-from scenarios.drill.engine.factory import load_drill_spec, plan_drill
-from scenarios.drill.engine.plan import LEVELS
-from scenarios.drill.engine.selection import SEEDED_SLUGS
-from scenarios.drill.lab.faults import LAB
+from scenarios.drill.launch.factory import load_drill_spec, plan_drill
+from scenarios.drill.launch.selection import SEEDED_SLUGS
+from scenarios.drill.model.actions import parse_drill_script
+from scenarios.drill.model.plan import LAB, LEVELS
 from scenarios.drill.scoring.scorer import score_drill
-from scenarios.drill.trainee.actions import parse_drill_script
 from tests.marks import slow_except
 from tests.scenarios.drill.evaluation.__main__ import main
 from tests.scenarios.drill.evaluation.simulation import simulate

@@ -5,12 +5,11 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from cluster.core.errors import UsageError
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.plan import Plan
-from scenarios.drill.engine.questions import Question
-from scenarios.drill.engine.recovery import clean_streak_start_s
-from scenarios.drill.lab.faults import LAB
-from scenarios.drill.trainee.actions import DrillAction, parse_action
+from scenarios.drill.model.actions import DrillAction, parse_action
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.plan import LAB, Plan
+from scenarios.drill.model.questions import Question
+from scenarios.drill.model.recovery import clean_streak_start_s
 from scenarios.spec.model import IncidentSpec
 
 

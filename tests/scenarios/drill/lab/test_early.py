@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.drill.engine.factory import create_session
 from scenarios.drill.lab.plan import plan_lab_drill
 from scenarios.drill.lab.spec import build_spec
-from scenarios.drill.trainee.actions import DrillAction
+from scenarios.drill.launch.factory import create_session
+from scenarios.drill.model.actions import DrillAction
 
 
 @pytest.mark.parametrize("deed", [DrillAction("set", "transfer=n1"), DrillAction("restart", "n1")])

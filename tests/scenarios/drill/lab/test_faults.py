@@ -3,12 +3,12 @@
 import pytest
 
 from cluster.commands.grammar import parse
-from scenarios.drill.engine.plan import LEVELS
 from scenarios.drill.lab.faults import NODES, TEMPLATES, all_faults, pick_fault
 from scenarios.drill.lab.plan import plan_lab_drill
 from scenarios.drill.lab.spec import build_spec
+from scenarios.drill.model.actions import parse_action
+from scenarios.drill.model.plan import LEVELS
 from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis
-from scenarios.drill.trainee.actions import parse_action
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
 
 

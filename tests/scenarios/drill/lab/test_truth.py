@@ -8,8 +8,8 @@ from scenarios.drill.lab.causes import CAUSES, PARTITION, STALLED_DISK
 from scenarios.drill.lab.faults import LabFault
 from scenarios.drill.lab.plan import plan_lab_drill
 from scenarios.drill.lab.truth import build_ground_truth
-from scenarios.drill.scoring.ground_truth import matches_detail
-from scenarios.drill.trainee.log_lines import ObservedLine
+from scenarios.drill.model.ground_truth import matches_detail
+from scenarios.drill.model.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import BatchObservation
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
 

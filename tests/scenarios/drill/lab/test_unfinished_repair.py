@@ -6,15 +6,15 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any, cast
 
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import create_session
-from scenarios.drill.engine.plan import Batch
 from scenarios.drill.lab.plan import plan_lab_drill
 from scenarios.drill.lab.spec import build_spec
+from scenarios.drill.launch.factory import create_session
+from scenarios.drill.model.actions import DrillAction, Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.plan import Batch
 from scenarios.drill.report.debrief.change_notes import annotate_change
 from scenarios.drill.report.history import score_and_save
 from scenarios.drill.report.postmortem.facts import IncidentFacts
-from scenarios.drill.trainee.actions import DrillAction, Verb
 
 
 async def test_unfinished_repair_is_neither_helpful_nor_done(tmp_path: Path) -> None:

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.engine.releases import Decoy
+from scenarios.drill.model.releases import Decoy
 from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis
 from scenarios.drill.report.debrief.observed_effects import ObservedEffect, list_observed_effects
 from scenarios.drill.report.debrief.score_breakdown import describe_impact

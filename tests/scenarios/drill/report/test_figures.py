@@ -11,18 +11,18 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.alerting import AlertMonitor
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import load_drill_spec, plan_drill
-from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.launch.factory import load_drill_spec, plan_drill
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import DrillAction, Verb
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth
+from scenarios.drill.model.log import DrillLog
 from scenarios.drill.report.history import score_and_save
-from scenarios.drill.report.saved_drill import SavedDrill
-from scenarios.drill.scoring.ground_truth import GroundTruth
+from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
 from scenarios.drill.scoring.truth_resolver import find_ground_truth
-from scenarios.drill.trainee.actions import DrillAction, Verb
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.causes import cause_names, spec_for_cause
 from scenarios.spec.drill import ImpactUnit

@@ -7,10 +7,10 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.engine.resumable import DAY_S
 from scenarios.drill.report.history import load_all, save
 from scenarios.drill.report.practice import next_due_incident, next_due_s
-from scenarios.drill.report.saved_drill import FORMAT, SavedDrill, read
+from scenarios.drill.saved.resumable import DAY_S
+from scenarios.drill.saved.saved_drill import FORMAT, SavedDrill, read
 from scenarios.drill.scoring.scorer import score_drill
 from tests.scenarios.drill.scoring.test_scoring import CURE, log
 

@@ -8,21 +8,21 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from scenarios.drill.effects import read_shipped
-from scenarios.drill.engine.action_records import ActionOutcome
-from scenarios.drill.engine.log import Pause, Remark
-from scenarios.drill.engine.releases import Decoy
-from scenarios.drill.engine.selection import SEEDED_SLUGS
-from scenarios.drill.lab.faults import LAB
+from scenarios.drill.launch.selection import SEEDED_SLUGS
+from scenarios.drill.model.action_records import ActionOutcome
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.ground_truth import EvidenceExample, GroundTruth
+from scenarios.drill.model.log import Pause, Remark
+from scenarios.drill.model.plan import LAB
+from scenarios.drill.model.releases import Decoy
 from scenarios.drill.report.debrief.change_notes import look_up_rating
 from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.report.postmortem.action_items import PostmortemItem, list_action_items
 from scenarios.drill.report.postmortem.facts import IncidentFacts
-from scenarios.drill.report.saved_drill import FORMAT, SavedDrill
-from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth
+from scenarios.drill.saved.saved_drill import FORMAT, SavedDrill
+from scenarios.drill.scoring.effects import read_shipped
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.scorer import score_drill
-from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.drill import ActionItem, DrillSpec
 from tests.scenarios.drill.evaluation.simulation import simulate
 from tests.scenarios.drill.evaluation.strategies import STRATEGIES

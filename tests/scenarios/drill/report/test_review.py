@@ -3,17 +3,17 @@
 import pytest
 from msgspec.structs import replace
 
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.server_outcome import AddedOutage, DataLoss, Leftover, Outage, ServerOutcome, TrialResult
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import DrillAction, Verb
+from scenarios.drill.model.server_outcome import AddedOutage, DataLoss, Leftover, Outage, ServerOutcome, TrialResult
 from scenarios.drill.report.debrief.advice import ADVICE_BY_REASON
 from scenarios.drill.report.debrief.review import build_review
 from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.report.review_model import Statement
-from scenarios.drill.report.saved_drill import FORMAT
+from scenarios.drill.saved.saved_drill import FORMAT
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.servers.orders.application import Request
 from scenarios.drill.servers.outcome.measurements import count_by_second, find_outages
-from scenarios.drill.trainee.actions import DrillAction, Verb
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill, with_log
 from tui.cli.drill.report import format_drill_report
 

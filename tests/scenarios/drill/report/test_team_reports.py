@@ -9,18 +9,18 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.changes import list_changes
-from scenarios.drill.engine.log import Pause, Remark
-from scenarios.drill.engine.team import Member, NotPermitted, Role
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.log import Pause, Remark
+from scenarios.drill.model.team import Member, NotPermitted, Role
+from scenarios.drill.prompt.text_prompt import TextPrompt
 from scenarios.drill.report.comparison import TEAM_EXCLUSION_REASON, compare, exclusion_reason
 from scenarios.drill.report.debrief.timeline import build_timeline
 from scenarios.drill.report.history import score_and_save
 from scenarios.drill.report.postmortem import render_postmortem, render_timeline
 from scenarios.drill.report.practice import due_times_by_slug
 from scenarios.drill.report.results import read_results
-from scenarios.drill.report.saved_drill import SavedDrill, read, write
-from scenarios.drill.trainee.actions import Verb
-from scenarios.drill.trainee.text_prompt import TextPrompt
-from tests.scenarios.drill.engine.test_team import ANN, BOB, IDA, OTTO, PLAN, SPEC, create_team_session
+from scenarios.drill.saved.saved_drill import SavedDrill, read, write
+from tests.scenarios.drill.model.test_team import ANN, BOB, IDA, OTTO, PLAN, SPEC, create_team_session
 from tests.scenarios.drill.report.test_postmortem import rows, sections
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill, with_log
 from tui.cli.drill.drills import command

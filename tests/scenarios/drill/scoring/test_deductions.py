@@ -4,17 +4,17 @@ import pytest
 from msgspec.structs import astuple, replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.effects import read_shipped
-from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import plan_drill
-from scenarios.drill.engine.log import DrillLog, Pause
-from scenarios.drill.scoring.ground_truth import GroundTruth
+from scenarios.drill.launch.factory import plan_drill
+from scenarios.drill.model.action_records import ActionOutcome, ActionRecord
+from scenarios.drill.model.actions import parse_drill_script
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth
+from scenarios.drill.model.log import DrillLog, Pause
+from scenarios.drill.scoring.effects import read_shipped
 from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.scoring.score import Assessment, Reason
 from scenarios.drill.scoring.scorer import score_drill
 from scenarios.drill.scoring.targets import target_times
-from scenarios.drill.trainee.actions import parse_drill_script
 from scenarios.records.outcome import AlertFired
 
 SPEC = load_incident("stale-lock-holder").spec

@@ -4,13 +4,13 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_specs
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.batch_result import BatchResult, describe_batch
-from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.plan import Batch, Plan
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import DrillAction, visible_processes
+from scenarios.drill.model.batch_result import BatchResult, describe_batch
+from scenarios.drill.model.log import DrillLog
+from scenarios.drill.model.plan import Batch, Plan
 from scenarios.drill.scoring.score import HINT_COST, Score
 from scenarios.drill.scoring.scorer import score_drill
-from scenarios.drill.trainee.actions import DrillAction, visible_processes
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.sources import KIND_FIELD_BY_FOLDER

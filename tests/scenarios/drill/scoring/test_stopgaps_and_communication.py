@@ -3,14 +3,14 @@
 import pytest
 from msgspec.structs import replace
 
-from scenarios.drill.engine.action_records import ActionOutcome
-from scenarios.drill.engine.questions import Question, Topic
+from scenarios.drill.model.action_records import ActionOutcome
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.ground_truth import SideEffect
+from scenarios.drill.model.questions import Question, Topic
 from scenarios.drill.report.response_figures import mitigation_time_s
-from scenarios.drill.scoring.ground_truth import SideEffect
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import Assessment, Reason
 from scenarios.drill.scoring.scorer import score_drill
-from scenarios.drill.trainee.actions import Verb
 from tests.scenarios.drill.scoring import test_deductions
 from tests.scenarios.drill.scoring.test_deductions import PAGE_S, SPEC, UNMEASURED
 

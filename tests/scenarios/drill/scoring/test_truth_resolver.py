@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth, InjectedFault, matches_detail
+from scenarios.drill.model.ground_truth import EvidenceExample, GroundTruth, InjectedFault, matches_detail
 from scenarios.drill.scoring.truth_resolver import find_ground_truth
 from scenarios.records.outcome import EVIDENCE_MAX
 from scenarios.spec.alerts import Alert

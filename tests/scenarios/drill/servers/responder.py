@@ -3,12 +3,12 @@
 import asyncio
 from pathlib import Path
 
-from scenarios.drill.engine.factory import create_session, plan_drill
-from scenarios.drill.engine.questions import Topic
-from scenarios.drill.engine.recovery import clean_streak_start_s
+from scenarios.drill.launch.factory import create_session, plan_drill
+from scenarios.drill.model.actions import parse_action
+from scenarios.drill.model.questions import Topic
+from scenarios.drill.model.recovery import clean_streak_start_s
 from scenarios.drill.report.history import score_and_save
 from scenarios.drill.servers.planning import build_spec
-from scenarios.drill.trainee.actions import parse_action
 
 
 class Responder:

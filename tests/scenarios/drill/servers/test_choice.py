@@ -7,9 +7,9 @@ import msgspec
 import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+from scenarios.drill.servers import definition
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
-from scenarios.drill.servers.loading import definition
-from scenarios.drill.servers.loading.definition import load_server_drill
 from scenarios.drill.servers.loading.files import find_files
 from scenarios.drill.servers.planning import build_spec, plan_server_drill
 from tests.programs import needs

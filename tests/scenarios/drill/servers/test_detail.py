@@ -2,11 +2,11 @@
 
 import pytest
 
-from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.server_outcome import ServerOutcome
 from scenarios.drill.scoring.server_detail import find_rival_names, matches_server_detail
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
-from scenarios.drill.servers.loading.definition import load_server_drill
-from scenarios.drill.trainee.actions import Verb
 from tests.programs import needs
 from tests.scenarios.drill.saved_drills import build_drill, with_log
 from tests.scenarios.drill.servers.files import CAUSES, SERVERS, write_drill

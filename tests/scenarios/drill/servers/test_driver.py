@@ -11,15 +11,14 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.engine.plan import Batch
-from scenarios.drill.engine.server_outcome import DataLoss, Outage, TrialResult
-from scenarios.drill.servers import driver
+from scenarios.drill.model.plan import Batch
+from scenarios.drill.model.server_outcome import DataLoss, Outage, TrialResult
+from scenarios.drill.servers import driver, final_checks, order_traffic
 from scenarios.drill.servers.comparison.recorder import Report
 from scenarios.drill.servers.loading.causes_file import HealthCheck, Trial, read_causes_file
 from scenarios.drill.servers.observer import ServerObserver
-from scenarios.drill.servers.orders import order_traffic
 from scenarios.drill.servers.orders.application import Request
-from scenarios.drill.servers.outcome import final_checks, inspection
+from scenarios.drill.servers.outcome import inspection
 from scenarios.drill.servers.shell.shells import ScriptResult
 from tests.scenarios.drill.servers.files import write_drill
 

@@ -9,10 +9,10 @@ from contextlib import asynccontextmanager
 import pytest
 
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.engine.plan import Batch
+from scenarios.drill.model.plan import Batch
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.driver import ServerDriver
 from scenarios.drill.servers.loading.causes_file import CausesFile, ServerCause, ShellTable
-from scenarios.drill.servers.loading.definition import load_server_drill
 from scenarios.drill.servers.shell.shells import IMPORT_ROOT
 from scenarios.drill.servers.shell.workspace import create_workspace, keep_used_firewalls
 from tests.namespaces import WITHOUT_NAMESPACES, needs_namespaces

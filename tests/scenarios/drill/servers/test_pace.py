@@ -2,8 +2,8 @@
 
 import pytest
 
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.loading.causes_file import read_causes_file
-from scenarios.drill.servers.loading.definition import load_server_drill
 from scenarios.drill.servers.loading.systems import SYSTEMS
 from tests.programs import needs
 from tests.scenarios.drill.servers import files

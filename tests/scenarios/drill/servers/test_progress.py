@@ -7,11 +7,11 @@ import pytest
 from click.testing import CliRunner
 from msgspec.structs import replace
 
-from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.model.server_outcome import ServerOutcome
 from scenarios.drill.report.history import save
-from scenarios.drill.report.saved_drill import QUIT
+from scenarios.drill.saved.saved_drill import QUIT
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.loading.causes_file import read_causes_file
-from scenarios.drill.servers.loading.definition import load_server_drill
 from scenarios.drill.servers.loading.files import find_files
 from scenarios.drill.servers.planning import build_spec
 from scenarios.drill.servers.progress import Progress, list_next_causes, summarize_progress

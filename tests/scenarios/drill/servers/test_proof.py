@@ -11,8 +11,9 @@ from unittest.mock import AsyncMock
 import pytest
 from msgspec.structs import replace
 
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.server_outcome import (
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.ground_truth import GroundTruth
+from scenarios.drill.model.server_outcome import (
     Damage,
     DataLoss,
     Diagnostic,
@@ -22,7 +23,6 @@ from scenarios.drill.engine.server_outcome import (
     ServerOutcome,
     TrialResult,
 )
-from scenarios.drill.scoring.ground_truth import GroundTruth
 from scenarios.drill.servers import proof
 from scenarios.drill.servers.loading.causes_file import ServerCause, Trial
 from scenarios.drill.servers.outcome.trial import HOST_OVERLOADED

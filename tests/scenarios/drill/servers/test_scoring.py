@@ -5,9 +5,10 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.recovery import first_recovery_s
-from scenarios.drill.engine.server_outcome import (
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import DrillAction, Verb
+from scenarios.drill.model.recovery import first_recovery_s
+from scenarios.drill.model.server_outcome import (
     AddedOutage,
     Damage,
     DataLoss,
@@ -26,7 +27,6 @@ from scenarios.drill.report.debrief.repairs import (
 )
 from scenarios.drill.scoring.rules.servers import apply_outcome
 from scenarios.drill.scoring.score import Deduction, Reason
-from scenarios.drill.trainee.actions import DrillAction, Verb
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, PAGE_S, build_drill, with_log
 from tui.cli.drill.running import _conclude
 from tui.cli.exits import UNKNOWN

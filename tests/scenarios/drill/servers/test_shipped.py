@@ -13,8 +13,8 @@ from cluster.processes.valkey import find_embedded_valkey
 from scenarios.drill.engine.host_load import LoadProbes
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.servers.changes import plan_changes
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.loading.causes_file import INVENTED_ORDERS, read_causes_file
-from scenarios.drill.servers.loading.definition import load_server_drill
 from scenarios.drill.servers.loading.requirements import explain_unavailable
 from scenarios.drill.servers.loading.systems import SYSTEMS
 from scenarios.drill.servers.outcome import trial

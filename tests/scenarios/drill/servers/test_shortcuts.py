@@ -3,9 +3,9 @@
 import pytest
 
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.engine.plan import Batch
+from scenarios.drill.model.plan import Batch
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.driver import ServerDriver
-from scenarios.drill.servers.loading.definition import load_server_drill
 from tests.programs import needs
 
 

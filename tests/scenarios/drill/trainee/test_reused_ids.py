@@ -8,13 +8,13 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.prompt.text_prompt import TextPrompt
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.drill.trainee.observer import observe_run
-from scenarios.drill.trainee.text_prompt import TextPrompt
 from scenarios.records import Records
 from tests.scenarios.drill.fakes import FakeSession
-from tests.scenarios.drill.trainee.test_queries import CARD, PLAN
+from tests.scenarios.drill.prompt.test_queries import CARD, PLAN
 from tui.modes.demo.recordings import find_shipped_pair, open_run_dir
 
 # The log field that holds the ID of what each incident harms. "req" is the request ID, for incidents with no other.

@@ -2,7 +2,7 @@
 
 import pytest
 
-from scenarios.drill.trainee.log_lines import find_matches, split_search_terms
+from scenarios.drill.model.log_lines import find_matches, split_search_terms
 
 LINES = ("refunded order=order-1020 what=goods", "refunded order=order-1020 what=shipping", "goods refunded")
 

@@ -7,9 +7,9 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
 from scenarios.drill.engine.alerting import AlertMonitor, list_alerts
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.prompt.log_archive import LogArchive
 from scenarios.drill.trainee import search
-from scenarios.drill.trainee.log_archive import LogArchive
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, NS, TRAFFIC, AlertState, BatchObservation, Signal
 from scenarios.drill.trainee.observer import RunObserver
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch, signal_trends

@@ -4,15 +4,15 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import plan_drill
-from scenarios.drill.engine.log import REPEAT_LABEL
+from scenarios.drill.engine.console import ALREADY_ACKNOWLEDGED
+from scenarios.drill.launch.factory import plan_drill
+from scenarios.drill.model.actions import parse_action, parse_drill_script
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.log import REPEAT_LABEL
+from scenarios.drill.prompt.text_prompt import TextPrompt
 from scenarios.drill.report.history import score_and_save
 from scenarios.drill.scoring.scorer import score_drill
-from scenarios.drill.trainee.actions import parse_action, parse_drill_script
-from scenarios.drill.trainee.console import ALREADY_ACKNOWLEDGED
 from scenarios.drill.trainee.observations import BatchObservation
-from scenarios.drill.trainee.text_prompt import TextPrompt
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tui.cli.drill.report import format_drill_report

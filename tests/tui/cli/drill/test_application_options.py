@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import EnvironmentFailed
-from scenarios.drill.servers.loading.definition import write_causes
+from scenarios.drill.servers.definition import write_causes
 from scenarios.drill.servers.loading.model import Setup
 from scenarios.drill.servers.own import generator
 from tests.programs import needs

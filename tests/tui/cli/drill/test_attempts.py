@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from scenarios.drill.report.attempts import list_attempts
 from scenarios.drill.report.history import save
-from scenarios.drill.report.saved_drill import QUIT, read
+from scenarios.drill.saved.saved_drill import QUIT, read
 from tui.cli import run
 from tui.cli.drill.report import format_drill_report
 from tui.cli.user_paths import drills_home

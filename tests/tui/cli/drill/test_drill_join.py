@@ -11,10 +11,10 @@ from typing import Any, cast
 import pytest
 
 from scenarios.catalog import load_specs
-from scenarios.drill.engine.attach import RunningDrill, serve_drill
-from scenarios.drill.engine.factory import create_session, plan_drill
-from scenarios.drill.engine.invitation import Invitation, list_invitations, publish_invitation
-from scenarios.drill.engine.selection import pick_incident
+from scenarios.drill.launch.attach import RunningDrill, serve_drill
+from scenarios.drill.launch.factory import create_session, plan_drill
+from scenarios.drill.launch.invitation import Invitation, list_invitations, publish_invitation
+from scenarios.drill.launch.selection import pick_incident
 from tests.scenarios.faultline_runs import ROOT
 from tui.cli import run
 from tui.cli.drill import join as drill_join

@@ -11,10 +11,10 @@ from msgspec.structs import replace
 
 import tui.modes.drill.run  # noqa: F401 - imported during a test, it would keep the fake `create_session`
 from cluster.core.errors import EnvironmentFailed
-from scenarios.drill.engine.log import Remark
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.log import Remark
 from scenarios.drill.report.history import load_all
-from scenarios.drill.report.saved_drill import SavedDrill, write
-from scenarios.drill.trainee.actions import Verb
+from scenarios.drill.saved.saved_drill import SavedDrill, write
 from tests.released.samples import SECOND
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill, with_log

@@ -10,10 +10,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from scenarios.drill.engine.log import Remark
-from scenarios.drill.engine.resumable import CHECKPOINT_NAME, DAY_S, Checkpoint, ResumeState
+from scenarios.drill.model.log import Remark
 from scenarios.drill.report.history import save
-from scenarios.drill.report.saved_drill import FORMAT, SavedDrill, from_document, write
+from scenarios.drill.saved.resumable import CHECKPOINT_NAME, DAY_S, Checkpoint, ResumeState
+from scenarios.drill.saved.saved_drill import FORMAT, SavedDrill, from_document, write
 from scenarios.drill.scoring.scorer import score_drill
 from tests.scenarios.drill.report.test_history import drill
 from tests.scenarios.drill.scoring.test_scoring import log

@@ -7,10 +7,10 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed
-from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
-from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.launch.factory import create_session, load_drill_spec, plan_drill
+from scenarios.drill.model.server_outcome import ServerOutcome
 from scenarios.drill.report.history import save
-from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.definition import load_server_drill
 from tests.programs import needs
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
 from tests.scenarios.drill.saved_drills import build_drill, with_log

@@ -8,9 +8,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from scenarios.drill.engine.server_outcome import Damage, Inspection, Leftover
+from scenarios.drill.model.server_outcome import Damage, Inspection, Leftover
 from scenarios.drill.report.history import save
-from scenarios.drill.report.saved_drill import SavedDrill, from_document, read, to_document
+from scenarios.drill.saved.saved_drill import SavedDrill, from_document, read, to_document
 from scenarios.drill.scoring.scorer import score_drill
 from tests.released.samples import TENTH
 from tests.tui.builders import ui_state

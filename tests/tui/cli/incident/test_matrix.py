@@ -8,7 +8,7 @@ import pytest
 
 from cluster.core.errors import EnvironmentFailed
 from scenarios.catalog import Incident
-from scenarios.drill.effects import read_local
+from scenarios.drill.scoring.effects import read_local
 from scenarios.records.outcome import Outcome, ViolationSummary
 from scenarios.run.runner import RunOptions
 from scenarios.spec.settings import resolve_settings

@@ -10,7 +10,7 @@ import pytest
 from cluster.lab.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.engine.plan import plan_incident_drill
+from scenarios.drill.model.plan import plan_incident_drill
 from scenarios.drill.trainee.observations import ObservedProcess
 from tests.tui.builders import ui_state
 from tests.tui.running_app import painted, text_of

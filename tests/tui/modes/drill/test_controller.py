@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.telemetry.view import EMPTY
-from scenarios.drill.trainee.log_lines import LogEntry
+from scenarios.drill.model.log_lines import LogEntry
 from scenarios.drill.trainee.observations import Change
 from tests.tui.builders import MODES, build_context, keys_in_scope, ui_state
 from tests.tui.drill_views import (

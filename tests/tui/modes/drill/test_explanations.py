@@ -3,8 +3,8 @@
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.effects import read_shipped
 from scenarios.drill.report.history import score_and_save
+from scenarios.drill.scoring.effects import read_shipped
 from scenarios.drill.trainee.overview import describe_service
 from tests.tui.drill_views import CARD, EFFECTS, INVESTIGATING, STARTING, debriefed, finished_log
 from tests.tui.modes.drill.test_controller import Driver

@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
+from scenarios.drill.model.log_lines import ObservedLine
 from scenarios.drill.trainee.countdown import Awaited, Precision, Wait
 from scenarios.drill.trainee.log_groups import group_lines
-from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import (
     ERRORS,
     NS,

@@ -7,12 +7,12 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from scenarios.catalog import load_specs
-from scenarios.drill.report import saved_drill
+from scenarios.drill.model.log_lines import ObservedLine
+from scenarios.drill.saved import saved_drill
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.scoring.scorer import score_drill
 from scenarios.drill.trainee.countdown import Awaited, Precision, Wait
-from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import LATENCY, BatchObservation, Change, ObservedProcess, Signal
 from scenarios.drill.trainee.trends import BatchState
 from tests.released.samples import SECOND

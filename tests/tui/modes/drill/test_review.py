@@ -7,7 +7,7 @@ from cluster.telemetry.view import ClusterView
 from scenarios.drill.report.change_risks import Risk
 from scenarios.drill.report.lasting_changes import LastingChange, LastingChanges
 from scenarios.drill.report.review_model import ImpactPeriod, Statement, Step
-from scenarios.drill.report.saved_drill import read
+from scenarios.drill.saved.saved_drill import read
 from tests.released.samples import FIRST
 from tests.tui.builders import ui_state
 from tests.tui.drill_views import debriefed

@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from scenarios.drill.engine.server_outcome import Damage, Diagnostic, Inspection, ServerOutcome
+from scenarios.drill.model.server_outcome import Damage, Diagnostic, Inspection, ServerOutcome
 from tests.tui.builders import ui_state
 from tests.tui.drill_views import RECOVERED, debriefed
 from tui.modes.drill.panes import root_cause

@@ -1,6 +1,6 @@
 """Drives a browser console directly, without a connection."""
 
-from scenarios.drill.engine.team import Member
+from scenarios.drill.model.team import Member
 from tests.tui.web.drill.stepped import SteppedDrill
 from tui.terminal.key_names import key_name
 from tui.web.drill.console import BrowserConsole

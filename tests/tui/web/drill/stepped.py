@@ -10,10 +10,10 @@ from unittest import mock
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import plan_drill
-from scenarios.drill.engine.plan import Batch
-from scenarios.drill.engine.team import Member, Role, Team
+from scenarios.drill.launch.factory import plan_drill
+from scenarios.drill.model.batch_result import BatchResult
+from scenarios.drill.model.plan import Batch
+from scenarios.drill.model.team import Member, Role, Team
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession

@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from scenarios.drill.engine.log import REPEAT_LABEL
+from scenarios.drill.model.log import REPEAT_LABEL
 from tests.tui.drill_views import finished_log
 from tui.web.drill.activity import list_activity
 

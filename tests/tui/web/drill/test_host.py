@@ -10,8 +10,8 @@ import aiohttp
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.drill.engine.team import Member, Role
 from scenarios.drill.lab.faults import pick_fault
+from scenarios.drill.model.team import Member, Role
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
 from tests.tui.metrics import scraping
 from tests.tui.web.client import connect

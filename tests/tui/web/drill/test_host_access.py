@@ -8,12 +8,12 @@ import pytest
 
 from cluster.commands.verbs.user_node_tables import SERVER_VERBS_BY_SPELLING
 from cluster.core.errors import UsageError
-from scenarios.drill.engine import team
-from scenarios.drill.engine.team import NotPermitted, Team
+from scenarios.drill.model import team
+from scenarios.drill.model.actions import DrillAction
+from scenarios.drill.model.team import NotPermitted, Team
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.driver import ServerDriver
-from scenarios.drill.servers.loading.definition import load_server_drill
 from scenarios.drill.servers.planning import build_spec
-from scenarios.drill.trainee.actions import DrillAction
 from scenarios.drill.trainee.observations import BatchObservation, ObservedProcess
 from tests.programs import needs
 from tests.scenarios.drill.servers.files import UNBLOCK, write_drill

@@ -12,9 +12,9 @@ import pytest
 
 from cluster.commands import VERBS as LAB_VERBS
 from cluster.core.errors import UsageError
-from scenarios.drill.engine.team import Member, NotPermitted
-from scenarios.drill.trainee.actions import Verb
-from scenarios.drill.trainee.completion import USAGES
+from scenarios.drill.model.actions import Verb
+from scenarios.drill.model.team import Member, NotPermitted
+from scenarios.drill.prompt.completion import USAGES
 from tests.tui.web.drill.consoles import open_console, press, text_of
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SteppedDrill
 from tui.modes.drill.state import DrillState

@@ -3,7 +3,7 @@
 import pytest
 from rich.cells import cell_len
 
-from scenarios.drill.engine.team import Member, Role
+from scenarios.drill.model.team import Member, Role
 from tests.tui.web.drill.consoles import open_console, press, text_of
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SteppedDrill
 from tui.modes.drill.screens import DebriefScreen

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from scenarios.drill.engine.team import Member
+from scenarios.drill.model.team import Member
 from scenarios.drill.report.history import load_all
 from tests.tui.web.client import Client, connect, download
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SPEC, SteppedDrill, serve_stepped_drill

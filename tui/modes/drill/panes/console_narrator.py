@@ -1,7 +1,7 @@
 """The narration line of the on-call console: suggests the trainee's next step, using only what the console shows."""
 
 from cluster.text.durations import format_minutes
-from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, describe_scale_change, format_low_share
+from scenarios.drill.model.batch_result import CANNOT_SLOW_DOWN, describe_scale_change, format_low_share
 from scenarios.drill.report.postmortem.phrases import as_sentence
 from scenarios.drill.trainee.countdown import Awaited
 from scenarios.drill.trainee.trends import BatchState

@@ -15,7 +15,7 @@ from functools import partial
 from rich.cells import cell_len, chop_cells
 
 from cluster.text.durations import format_minutes
-from scenarios.drill.trainee.log_lines import LineId, LogEntry
+from scenarios.drill.model.log_lines import LineId, LogEntry
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState

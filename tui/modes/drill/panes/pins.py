@@ -1,6 +1,6 @@
 """The EVIDENCE pane and dialog of the on-call console: the log lines that the trainee has pinned."""
 
-from scenarios.drill.trainee.log_lines import LineId
+from scenarios.drill.model.log_lines import LineId
 from tui.modes.drill.panes.rendering import render_heading
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState

@@ -9,7 +9,7 @@ from itertools import takewhile
 
 from cluster.text.durations import format_minutes
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.batch_result import format_low_share
+from scenarios.drill.model.batch_result import format_low_share
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.series import Series, find_failing_operation, list_series

@@ -28,7 +28,7 @@ from tui.tools.bench.report import Progress, Report, Target, table
 from tui.tools.bench.screen import Screen
 from tui.tools.bench.terminal import Terminal
 from tui.web.limits import Limits
-lazy from scenarios.drill.engine.factory import load_drill_spec
+lazy from scenarios.drill.launch.factory import load_drill_spec
 lazy from tui.tools.bench.share_viewers import connect_stalled_viewer, connect_viewers
 lazy from tui.tools.bench.team_drill import SEED, build_team_report, measure_team_drill
 

@@ -8,10 +8,10 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.engine.factory import plan_drill
+from scenarios.drill.launch.factory import plan_drill
 from scenarios.drill.report.debrief.review import build_review
 from scenarios.drill.servers.changes import plan_changes
-from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.planning import build_spec
 from scenarios.drill.servers.progress import load_next_drill
 from scenarios.drill.servers.shell.shells import ScriptResult

@@ -2,10 +2,10 @@
 
 import pytest
 
-from scenarios.drill.engine.action_records import ActionRecord
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import DrillAction, Verb
 from scenarios.drill.servers.orders.application import Request
 from scenarios.drill.servers.outcome.added_impact import find_added_outages
-from scenarios.drill.trainee.actions import DrillAction, Verb
 
 # Each failure has its operations, period, error and latency. The first that applies to a request counts.
 READ_ONLY = ("write", 0, 60, "read-only", 0)

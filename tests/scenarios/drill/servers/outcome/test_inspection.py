@@ -8,9 +8,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from cluster.core.types import SECOND
-from scenarios.drill.engine.server_outcome import Damage
+from scenarios.drill.model.server_outcome import Damage
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.loading.causes_file import FailoverTable, HealthCheck
-from scenarios.drill.servers.loading.definition import load_server_drill
 from scenarios.drill.servers.orders import application
 from scenarios.drill.servers.orders.ledger import Ledger
 from scenarios.drill.servers.outcome import inspection

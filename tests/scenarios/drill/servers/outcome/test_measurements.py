@@ -2,7 +2,7 @@
 
 import pytest
 
-from scenarios.drill.engine.server_outcome import Diagnostic, Outage
+from scenarios.drill.model.server_outcome import Diagnostic, Outage
 from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.loading.causes_file import ServerCause
 from scenarios.drill.servers.orders.application import Request

@@ -8,12 +8,12 @@ import pytest
 from scenarios.drill.engine.host_load import LoadProbes
 from scenarios.drill.report.debrief.repairs import find_suspects
 from scenarios.drill.report.postmortem import render_postmortem
-from scenarios.drill.report.saved_drill import read, write
+from scenarios.drill.saved.saved_drill import read, write
 from scenarios.drill.scoring.rules import servers
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.scoring.scorer import score_drill
 from scenarios.drill.servers import proof
-from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.outcome import inspection, trial
 from tests.e2e.cli_process import faultline
 from tests.programs import needs
@@ -91,6 +91,7 @@ async def test_careless_mitigation_fails_its_trial_and_pays_for_what_it_leaves_c
     assert "Undo a needless change: app 1.1 was innocent" in postmortem
 
 
+@pytest.mark.slow
 async def test_forged_order_is_both_lost_and_invented(tmp_path):
     orders = """
         [orders]
@@ -174,7 +175,7 @@ def test_scripted_mitigation_leaves_the_cause_and_its_result_runs_nothing(tmp_pa
         ),
         pytest.param("redis-cli config get 'min-*'", "fault heal", "failed: exit 127", marks=pytest.mark.slow),
         pytest.param(', "redis-cli config rewrite"]', "]", "check still fails", marks=pytest.mark.slow),
-        ('rewrite"]', 'rewrite", "redis-cli flushall"]', "the audit missed"),
+        pytest.param('rewrite"]', 'rewrite", "redis-cli flushall"]', "the audit missed", marks=pytest.mark.slow),
         pytest.param(f'["{UNBLOCK}", ', "[", "did not recover", marks=pytest.mark.slow),
         pytest.param('inject = "', 'inject = "exit 0; ', "caused no page", marks=pytest.mark.slow),
     ],

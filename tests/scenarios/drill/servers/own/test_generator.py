@@ -5,7 +5,7 @@ import re
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.drill.servers.loading.definition import build_survey_lab, load_server_drill, write_causes
+from scenarios.drill.servers.definition import build_survey_lab, load_server_drill, write_causes
 from scenarios.drill.servers.loading.model import Setup
 from scenarios.drill.servers.own.calls import Call, Kind, Route
 from scenarios.drill.servers.own.preparation import _describe_hang, _judge_requests

@@ -5,13 +5,13 @@ import subprocess
 
 import pytest
 
-from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.journal import Journal
+from scenarios.drill.model.action_records import ActionRecord
+from scenarios.drill.model.actions import DrillAction
 from scenarios.drill.servers.loading.causes_file import ShellTable, read_causes_file
 from scenarios.drill.servers.shell.command_log import CommandLog
 from scenarios.drill.servers.shell.operations import INFRASTRUCTURE_USAGES
 from scenarios.drill.servers.shell.workspace import create_workspace
-from scenarios.drill.trainee.actions import DrillAction
 from tests.programs import needs
 from tests.scenarios.drill.servers.files import CAUSES, write_drill
 from tests.scenarios.faultline_runs import ROOT

@@ -1,0 +1,1 @@
+"""Chooses, builds and resumes a drill of any kind, and lets an instructor join it."""
