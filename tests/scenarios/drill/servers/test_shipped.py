@@ -33,8 +33,7 @@ PROGRAMS = {
 CAUSE_PROGRAMS = {"expired_certificate": ("openssl",)}
 IDLE_BATCHES = 3
 CI_SEED = 2
-# Patroni's drill also runs PostgreSQL and etcd. Other files run the shipped postgres and redis drills in CI.
-CI_CAUSES = {"patroni": "strict_sync"}
+CI_CAUSES = {"postgres": "bad_release", "redis": "maxmemory", "etcd": "nospace", "patroni": "strict_sync"}
 
 
 def read_shipped(system, seed=0):
