@@ -12,7 +12,6 @@ Invariants:
 
 from __future__ import annotations  # pytest inspects each fixture, and evaluating `faultline.Lab` would load the API
 
-import inspect
 import os
 import shlex
 import shutil
@@ -233,10 +232,8 @@ def pytest_configure(config: pytest.Config) -> None:
     )
     plugin = sys.modules.get("pytest_asyncio.plugin")
     if plugin is not None and config.pluginmanager.is_registered(plugin):
-        # Versions before 0.24 have no `loop_scope`, and always use the test's loop.
-        scope = {"loop_scope": "function"} if "loop_scope" in inspect.signature(plugin.fixture).parameters else {}
         fixtures = ModuleType(_ASYNCIO_PLUGIN)
-        vars(fixtures)["_faultline_block"] = plugin.fixture(**scope)(_faultline_block)
+        vars(fixtures)["_faultline_block"] = plugin.fixture(loop_scope="function")(_faultline_block)
         config.pluginmanager.register(fixtures)
 
 
