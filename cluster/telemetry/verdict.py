@@ -1,10 +1,14 @@
-"""`Verdict`: the result of a run, a sweep or a history check, with its exit code and its released names.
+"""The one rule for verdicts: checkers return findings, and `decide` turns them into the result of a command.
+
+For example, a run in which a requested fault met no traffic has an *untested* finding, and is vacuous. If a check has
+also failed, the *violated* finding takes precedence. A run passes only if all of its findings are remarks.
 
 Logic compares the enum. A verdict becomes a word only in the output, where each command keeps the words that it has
 released. Two public types store their words instead: `HistoryResult`, and the `Outcome` of an incident.
 """
 
-from enum import IntEnum, StrEnum
+from collections.abc import Iterable
+from enum import Enum, IntEnum, StrEnum
 
 import msgspec
 
@@ -48,8 +52,7 @@ _EXIT_CODES = {Verdict.PASS: ExitCode.PASS, Verdict.VIOLATION: ExitCode.VIOLATIO
 class RunVerdict(msgspec.Struct, frozen=True):
     """A verdict, and its `reason` for standard error ("" if there is nothing to explain).
 
-    `abort_code` replaces the exit code if the command could not finish. For example, an interrupted sweep keeps the
-    verdict of its finished seeds, so only `code` shows whether a command has passed.
+    `abort_code` replaces the exit code if the command could not finish, as after an interruption.
     """
 
     kind: Verdict
@@ -62,3 +65,32 @@ class RunVerdict(msgspec.Struct, frozen=True):
 
     def document(self) -> dict[str, object]:
         return {"exit_code": int(self.code), "reason": self.reason}
+
+
+class FindingKind(Enum):
+    """The kinds of finding in order of precedence, each with the verdict that it gives."""
+
+    VIOLATED = Verdict.VIOLATION  # a check failed, or the system provably stays broken
+    ERROR = Verdict.ERROR  # the environment failed, so nothing else is evidence
+    UNEXPLAINED = Verdict.UNKNOWN  # the run ends unlike it should, or its evidence is damaged or incomplete
+    UNTESTED = Verdict.VACUOUS  # a requested fault, route, request or model met nothing
+    REMARK = Verdict.PASS  # casts no doubt on the result
+
+
+class Finding(msgspec.Struct, frozen=True):
+    """What a checker has found. `text` becomes the verdict's reason, and says what would settle an open question."""
+
+    kind: FindingKind
+    text: str = ""
+    abort_code: ExitCode | None = None
+
+
+def decide(findings: Iterable[Finding]) -> RunVerdict:
+    """Return the verdict of the first finding of the kind that takes precedence, or a pass if there is none."""
+    findings = list(findings)
+    abort_code = next((finding.abort_code for finding in findings if finding.abort_code), None)
+    for kind in FindingKind:
+        for finding in findings:
+            if finding.kind is kind:
+                return RunVerdict(kind.value, finding.text, abort_code)
+    return RunVerdict(Verdict.PASS)
