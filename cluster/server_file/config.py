@@ -37,7 +37,10 @@ from cluster.text.schema import SchemaCheck
 
 NO_WORKLOAD: Final = "none"
 
-_TOP_LEVEL_SETTINGS: Final = ("network", "workload", "ready_timeout", "allow_other_users", "request_values")
+_TOP_LEVEL_SETTINGS: Final = (
+    *("network", "workload", "ready_timeout", "time_to_recover"),
+    *("allow_other_users", "request_values"),
+)
 _PARAM_FORMATS: Final[dict[type, tuple[str, str]]] = {
     bool: ("true|false", "true or false"),
     int: (r"-?[0-9]+", "an integer"),
@@ -91,6 +94,7 @@ def parse_server_file(
         constants=constants,
         names_workload="workload" in document,
         ready_timeout_us=parse_timeout(path, "ready_timeout", root.ready_timeout),
+        time_to_recover_us=parse_timeout(path, "time_to_recover", root.time_to_recover),
         allow_other_users=root.allow_other_users,
         keeps_request_values=root.request_values,
         has_private_networks=parse_choice(network, ("proxies", "private"), path, "network") == "private",
@@ -194,7 +198,8 @@ def _parse_checks(path: str, tables: Mapping[str, CheckTable], workloads: Collec
             env=parse_environment(group),
             path=group.to_strings("path", table.path),
             install=table.install,
-            within_us=parse_timeout(path, f"check.{name}.within", table.within),
+            within_us=parse_timeout(path, f"check.{name}.within", table.within, allows_zero=True),
+            has_within=bool(table.within),
             runs_first=table.precheck,
         )
         checks.append(check)

@@ -194,6 +194,9 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         is_driver: Whether it only uses the application. It runs during the work, and random faults never stop it.
         is_suite: Whether it is a test suite: a driver that runs once, and whose own requests `faultline app` spares.
         url: The template of `{NAME.url}`, if it has a preset.
+        is_optional: Whether the application may do without it: without the requests to it, and without its own.
+        optional_requests: The patterns of those requests to it that the application may do without.
+        expected_statuses: Its responses that are correct even if they last, such as "429" or "302 to /login".
     """
 
     node: NodeId
@@ -237,6 +240,9 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     is_driver: bool = False
     url: str = ""
     is_suite: bool = False
+    is_optional: bool = False
+    optional_requests: tuple[str, ...] = ()
+    expected_statuses: tuple[str, ...] = ()
 
     def locate(self, program: str) -> str:
         """Return the path of the program of `init` or `command`, or its bare name if it must be found on PATH."""
@@ -275,12 +281,13 @@ class Check(Server, frozen=True, kw_only=True):
     """A command that fails if it prints anything, or exits with an error. Its `node` is "check-NAME".
 
     Attributes:
-        within_us: How long it may take to become true.
+        within_us: How long it may take to become true, if it `has_within`. Otherwise it gets the time to recover.
         runs_first: Whether it must also pass before the work begins (`precheck`).
     """
 
     within_us: Micros = 0
     runs_first: bool = True
+    has_within: bool = False
 
     @property
     def table(self) -> str:
@@ -310,6 +317,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
         constants: The values of the placeholders that are known before the run, such as `dir` and `param.NAME`.
         names_workload: Whether `workload` is in the file, and not just the default.
         ready_timeout_us: How long a server or setup step may take to start, or 0 for the default.
+        time_to_recover_us: How long the system may take to work again after the last fault, or 0 for the default.
         allow_other_users: Whether the proxies also relay the processes of this machine's other users.
         has_private_networks: Whether each server that faultline starts has a network of its own.
         fallback_reason: Why the private networks and volumes that the file asks for were turned off, or "".
@@ -329,6 +337,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     explore: ExploreOptions = ExploreOptions()
     checks: tuple[Check, ...] = ()
     keeps_request_values: bool = True
+    time_to_recover_us: Micros = 0
 
     @property
     def longest_within_us(self) -> Micros:

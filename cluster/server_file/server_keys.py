@@ -22,6 +22,8 @@ _RESERVED_PORT_NAMES: Final = ("name", "index", "data", "run_id", "each", "proxy
 # The keys that also apply to an attached server.
 _ATTACHED_KEYS: Final = ("address", "proxy_port", "password", "ready", "role", "members", "client", "target", "extends")
 _PROBE_COMMAND_KEYS: Final = ("env", "path", "install")
+_RECOVERY_KEYS: Final = ("optional", "expect_status")
+_HTTP_STATUS: Final = re.compile(r"[1-5][0-9][0-9]")
 _STOP_SIGNALS: Final = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2")
 # `--nemesis` and `--faults` accept actions beside these words.
 _RESERVED_ACTION_NAME: Final = re.compile(
@@ -82,6 +84,9 @@ def parse_server(group: Group, constants: Mapping[str, str]) -> Server:
         on_exit=_parse_on_exit(group),
         is_driver=table.driver or table.suite,
         is_suite=table.suite,
+        is_optional=table.optional is True,
+        optional_requests=_parse_optional_requests(group),
+        expected_statuses=_parse_expected_statuses(group),
         url=PRESETS[table.preset].url if table.preset and "client" in proxied else "",
         is_setup=group.kind == "setup",
         host=host,
@@ -103,10 +108,28 @@ def _parse_on_exit(group: Group) -> str:
     return "finish" if table.suite else on_exit
 
 
+def _parse_optional_requests(group: Group) -> tuple[str, ...]:
+    if isinstance(group.table.optional, bool):
+        return ()
+    if not all(map(str.strip, group.table.optional)):
+        raise group.error("optional", 'a pattern is empty; write true, or patterns such as ["GET /prices"]')
+    return group.table.optional
+
+
+def _parse_expected_statuses(group: Group) -> tuple[str, ...]:
+    statuses = tuple(str(status).strip() for status in group.table.expect_status)
+    for status in statuses:
+        is_bad_number = status.lstrip("-").isdigit() and not _HTTP_STATUS.fullmatch(status)
+        if is_bad_number or not status:
+            raise group.error("expect_status", f'expected a status such as 429 or "302 to /login", got {quote(status)}')
+    return statuses
+
+
 def _parse_attached_address(group: Group, constants: Mapping[str, str]) -> tuple[str, int]:
     defaults = ServerTable()
     for key in ServerTable.__struct_fields__:
-        if key not in _ATTACHED_KEYS + _PROBE_COMMAND_KEYS and getattr(group.table, key) != getattr(defaults, key):
+        is_allowed = key in _ATTACHED_KEYS + _PROBE_COMMAND_KEYS + _RECOVERY_KEYS
+        if not is_allowed and getattr(group.table, key) != getattr(defaults, key):
             raise group.error(key, "does not apply to a server that is already running; remove it, or remove `address`")
     address = group.expand("address", group.table.address, constants).strip()
     try:

@@ -22,9 +22,10 @@ def suggest(text: str, known: Collection[str]) -> str:
     return did_you_mean(text[:100], names) or (f" (choose from {', '.join(names)})" if names else "")
 
 
-def parse_timeout(path: str, key: str, text: str) -> Micros:
+def parse_timeout(path: str, key: str, text: str, *, allows_zero: bool = False) -> Micros:
     """Parse a duration of up to an hour. Return 0 if `text` is empty."""
     timeout_us = parse_duration(text[:40]) if text else 0
-    if timeout_us is None or (text and not 0 < timeout_us <= 3_600 * SECOND):
+    timeout_min_us = 0 if allows_zero or not text else 1
+    if timeout_us is None or not timeout_min_us <= timeout_us <= 3_600 * SECOND:
         raise ServerFileError(path, key, f'expected a duration of up to 1h, such as "90s", got {quote(text)}')
     return timeout_us

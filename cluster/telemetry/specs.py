@@ -101,7 +101,11 @@ class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     # Whether the rules know a standby, a driver under `timeout`, a driver that nobody calls, and the operations of one
     # path. Those of a repro up to format 13 do not, so that its run strikes and ends when it did.
     has_refined_recovery: bool = False
-    recovery_min_us: Micros = 0  # an application gets at least this long to recover
+    recovery_min_us: Micros = 0  # the system gets at least this long to recover, unless the next is set
+    time_to_recover_us: Micros = 0  # from the server file; 0: see `allow_recovery_us`
+    # Whether the run waits to see each kind of work resume, and repeats a failing check meanwhile. A drill's trainee is
+    # not kept waiting for that, and a repro up to format 14 ends when it did.
+    observes_recovery: bool = False
     opening_fault: str = ""  # an aimed fault that a live lab arms before its drivers can send their first request
 
 

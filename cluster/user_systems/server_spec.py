@@ -117,6 +117,8 @@ def build_server_spec(
             has_server_rules=True,
             has_refined_recovery=True,
             recovery_min_us=file.longest_within_us,
+            time_to_recover_us=file.time_to_recover_us,
+            observes_recovery=not options.keeps_stopped,
             allows_external=allow_external,
         ),
     )

@@ -18,6 +18,8 @@ from cluster.user_systems.protocol.control import Problem, ProblemKind
 
 # A correct service can need several rounds of backoff to recover, but not this long.
 RECOVERY_MAX_US: Final[Micros] = 60 * SECOND
+# A circuit breaker, a backoff or a queue's redelivery can take five minutes. In real time, few users would wait so long.
+SIMULATED_RECOVERY_US: Final[Micros] = 600 * SECOND
 WAIT_MAX_US: Final[Micros] = 3_600 * SECOND
 _READY_TIMEOUTS: Final = 3  # a restart, an election and a replay of the log can each take as long as the first start
 _FAILURES_MIN: Final = 2  # one can be the stale connection that any pool finds after a fault
@@ -40,6 +42,12 @@ def allow_recovery_us(ready_timeout_us: Micros, fault_us: Micros) -> Micros:
     return max(RECOVERY_MAX_US, _READY_TIMEOUTS * ready_timeout_us) + fault_us
 
 
+def choose_time_to_recover_us(options: UserNodeOptions, fault_us: Micros) -> Micros:
+    """Return how long a run with these options waits for recovery, after faults of which the longest took `fault_us`."""
+    usual_us = max(allow_recovery_us(options.init_timeout_us, fault_us), options.recovery_min_us)
+    return options.time_to_recover_us or usual_us
+
+
 class Recovery:
     """Judges the `work` up to `now_us`, when all faults have ended.
 
@@ -59,8 +67,7 @@ class Recovery:
         self._faults = faults
         self._finished = finished
         self._waited_us = self._since_healed_us(now_us)
-        usual_us = allow_recovery_us(options.init_timeout_us, faults.longest_us)
-        self._allowed_us = max(usual_us, min(options.recovery_min_us, WAIT_MAX_US))
+        self._allowed_us = choose_time_to_recover_us(options, faults.longest_us)
         self._excuse = self._find_excuse(stopped)
         self._stalled = sorted(work.stalled, key=_rank)
         # As when one of two replicas is broken. A correct server can also shed load, so this only gets a note.

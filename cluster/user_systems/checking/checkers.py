@@ -241,6 +241,8 @@ class UserNodeCheckers(Checkers):
         counts = self._count_checked()
         if self._options.is_strict:
             counts[STRICT] = self._traffic.messages
+        if self._problems.unrecovered:
+            counts[RECOVERY] = 0
         for check in dict.fromkeys((*counts, *self._problems.violations)):
             status = self._problems.build_status(check, counts.get(check, 0))
             self._emit_status(check, status, now)

@@ -5,7 +5,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.check.violation import OK, VIOLATED, CheckStatus
+from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.core.types import Micros
 from cluster.lab.supervisor.checkers import Publish
 from cluster.reports.skips import INCOMPLETE_FILE
@@ -33,12 +33,13 @@ _WARNINGS_MAX = 200  # of different kinds
 
 
 class ProblemLog:
-    """Publishes each problem as a warning. It calls `on_violation` with the time whenever `violations` has changed.
+    """Publishes each problem as a warning. It calls `on_violation` with the time whenever a status has changed.
 
     Attributes:
         violations: The first problem of each violated check, and the number of its problems.
         warnings: The problems, grouped by node and by code or else text.
         first_unsupported, first_bypass: The text of the first problem of that kind, or "".
+        unrecovered: The first problem of that kind.
     """
 
     def __init__(
@@ -58,9 +59,14 @@ class ProblemLog:
         self.warnings: dict[tuple[str, str], WarningGroup] = {}
         self.first_unsupported = ""
         self.first_bypass = ""
+        self.unrecovered: Problem | None = None
 
     def report(self, problem: Problem, *, is_final: bool) -> None:
         """Log a problem. One from the final checks (`is_final`) is kept even if the log is full."""
+        if problem.kind is ProblemKind.UNRECOVERED:
+            self.unrecovered = self.unrecovered or problem
+            self._on_violation(self._read_time_us())
+            return
         self._warn(problem, is_final=is_final)
         if problem.kind is ProblemKind.UNSUPPORTED:
             self.first_unsupported = self.first_unsupported or problem.text
@@ -97,6 +103,8 @@ class ProblemLog:
         self._on_violation(event.at_us)
 
     def build_status(self, check: str, checked_count: int) -> CheckStatus:
+        if check == RECOVERY and check not in self.violations and self.unrecovered:
+            return CheckStatus(UNKNOWN, checked_count, self.unrecovered.text, self.unrecovered.detail)
         if check not in self.violations:
             return CheckStatus(OK, checked_count, "")
         first, count = self.violations[check]

@@ -230,6 +230,7 @@ class ProblemKind(StrEnum):
     MISCONFIGURED = "misconfigured"  # ends the run with a usage error
     CRASH = "crash"  # fails the `no crashes` check of servers
     DEAD = "dead"  # fails the `recovery` check
+    UNRECOVERED = "unrecovered"  # recovery was not seen, but nothing proves an outage; the `recovery` check is unknown
     BYPASS = "bypass"  # servers connect directly and so evade a partition; the run proves nothing
 
 

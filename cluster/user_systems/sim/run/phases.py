@@ -470,8 +470,9 @@ class Run(ABC):
         return cost + (_HANG_COST if has_hung else 0)
 
     def _find_undecided(self, result: FinalResult) -> Finding | None:
-        for name in self._launcher.kind.checks:
-            if (check := self._events.view.checks[name]).state == UNKNOWN:
+        for name in (*self._launcher.kind.checks, RECOVERY):
+            check = self._events.view.checks.get(name)
+            if check and check.state == UNKNOWN:
                 return Finding(UNKNOWN, "", f"{name}: {check.evidence}")
         if result.status.state != UNKNOWN or result.vacuous_reason:
             return None

@@ -12,6 +12,7 @@ from cluster.server_file.config import check_addresses
 from cluster.server_file.loading import require_programs
 from cluster.server_file.model import Action, Check, Client, Probe, Server, ServerFile
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.user_systems.application.recovery import SIMULATED_RECOVERY_US
 from cluster.user_systems.server_spec import READY_TIMEOUT_US, load_servers
 from cluster.user_systems.sim.runtimes.base import USE_OWN
 from cluster.user_systems.sim.runtimes.native.build import explain_unavailable
@@ -58,7 +59,9 @@ def add_servers(options: UserNodeOptions, file: ServerFile, ready_timeout_us: Mi
         servers=outline,
         has_server_rules=True,
         has_refined_recovery=True,
-        recovery_min_us=file.longest_within_us,
+        recovery_min_us=max(file.longest_within_us, SIMULATED_RECOVERY_US),
+        time_to_recover_us=file.time_to_recover_us,
+        observes_recovery=True,
     )
 
 
