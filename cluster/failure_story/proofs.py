@@ -7,7 +7,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.types import MS
-from cluster.failure_story.applications.recovery import describe_dead_kind
+from cluster.failure_story.applications.recovery import describe_dead_kind, describe_stuck_worker
 from cluster.failure_story.missed_writes import list_missed_writes
 from cluster.failure_story.model import FailureStory, StoryLine
 from cluster.failure_story.processes import describe_process
@@ -45,6 +45,8 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
         return FailureStory(check, status.evidence if is_sentence else f"{check}: {status.evidence}", (line,))
     if status.detail and status.detail.stalled:
         return describe_dead_kind(records, view, status, status.detail.stalled)
+    if status.detail and status.detail.stuck_since_us:
+        return describe_stuck_worker(records, view, status, status.detail.nodes[0], status.detail.stuck_since_us)
     operations = records.list_operations()
     if (proof := records.state_violations.get(check)) and proof.facts:
         return describe_states(proof, operations)

@@ -67,7 +67,7 @@ def _describe_stderr(output: CheckOutput) -> list[str]:
         return [f"The check also wrote to standard error: {output.stderr.summarize()}"]
     if output.status:
         return []
-    return ["The check exited with 0, but wrote to standard error, which also fails it. Silence any harmless warning."]
+    return ["The check exited with 0, but wrote more than a warning to standard error, which also fails it."]
 
 
 def describe_wait(output: CheckOutput, diagnosis: Diagnosis | None = None) -> list[str]:
@@ -90,16 +90,17 @@ def _describe_decline(output: CheckOutput) -> list[str]:
         return []
     subject = "The number in the check's output" if decline.is_number else "The check's output"
     last = f"{decline.last:,}" if decline.is_number else format_count(decline.last, "line")
-    return [f"{subject} was still shrinking when `within` ran out, from {decline.peak:,} to {last}."]
+    limit = "`within`" if output.has_within else "the time to recover"
+    return [f"{subject} was still shrinking when {limit} ran out, from {decline.peak:,} to {last}."]
 
 
 def _describe_late_result(output: CheckOutput, late: LateResult) -> str:
     wait = _format_wait(late.after_us)
     if late.passes:
-        within = _format_wait(output.within_us)
+        remedy = f"raise `within` from {_format_wait(output.within_us)}" if output.has_within else "set its `within`"
         return (
             f"The check passes after {wait} if this run continues, so the work is only late. "
-            f"If that is soon enough, raise `within` from {within}."
+            f"If that is soon enough, {remedy}."
         )
     text = f"If this run continues, the check still fails after {wait}"
     if late.line_count != output.findings.line_count or output.decline:  # it tells the lost jobs from the late ones

@@ -123,9 +123,7 @@ class Work(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         has_met_fault: Whether any real request was sent, or was still waiting, after the first fault had begun.
-        doubt: Qualifies a PASS if recovery is unproven. Only the result of a whole run has it, and the next two.
-        change: How a cell of `faultline app` has ended unlike its baseline, or "".
-        dropped: The kinds of request that such a cell no longer sends, although it has no change.
+        failing, doubt, change, dropped: Only recordings up to 0.11.0 have them, and only `export` shows them.
     """
 
     kinds: tuple[RequestKind, ...] = ()
@@ -155,12 +153,7 @@ class Work(msgspec.Struct, frozen=True, kw_only=True):
             kinds[key] = _add(kinds[key], kind) if key in kinds else kind
         strikes = tuple(dict.fromkeys((*self.strikes, *other.strikes)))
         has_faults = self.has_faults or other.has_faults
-        return Work(
-            kinds=tuple(kinds.values()),
-            strikes=strikes[:STRIKES_MAX],
-            has_faults=has_faults,
-            doubt=self.doubt or other.doubt,
-        )
+        return Work(kinds=tuple(kinds.values()), strikes=strikes[:STRIKES_MAX], has_faults=has_faults)
 
 
 def select_telling(kinds: Iterable[RequestKind]) -> list[RequestKind]:

@@ -61,6 +61,7 @@ class CheckOutput(msgspec.Struct, frozen=True):
         status: The exit code, or the negated number of a signal.
         within_us: For how long the check was repeated.
         decline: Set if the output was still shrinking at the end of that time.
+        has_within: Whether the file has set that time. Otherwise it was the rest of the time to recover.
     """
 
     stdout: Excerpt = Excerpt()
@@ -68,6 +69,12 @@ class CheckOutput(msgspec.Struct, frozen=True):
     status: int = 0
     within_us: Micros = 0
     decline: Decline | None = None
+    has_within: bool = True
+
+    @property
+    def may_be_late(self) -> bool:
+        """Whether anything suggests that the check would pass if the run went on."""
+        return bool(self.within_us) and (self.has_within or self.decline is not None)
 
     @property
     def findings(self) -> Excerpt:

@@ -18,6 +18,7 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
     Attributes:
         key: The key involved, if any. For lost writes, the first lost key.
         values: The values involved (None for absent). For lost writes, (acknowledged value, value found instead).
+            For an application that has not recovered, the kinds of request that it no longer sends.
         operation: For a linearizability violation: "read", "write" or "cas". For a dead cluster that still serves
             reads, "write".
         process: For a linearizability violation: the client process.
@@ -27,6 +28,7 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
         progress: For a server that is still starting, the time and text of its last log line.
         stalled: For an application that never recovered, the kind of request that kept failing.
         expected: For a missed expectation that `why` can explain, one of the constants above.
+        stuck_since_us: For a worker that works again only after a restart, when it last did before.
     """
 
     nodes: tuple[NodeId, ...] = ()
@@ -40,3 +42,4 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
     progress: tuple[Micros, str] | None = None
     stalled: StalledKind | None = None
     expected: str = ""
+    stuck_since_us: Micros = 0

@@ -10,10 +10,9 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, Micros
 from cluster.failure_story.applications.driver_stops import Reach, suspect_stops
 from cluster.server_file.model import Server, ServerFile
-from cluster.telemetry.applications.work import Work
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.events import UnexpectedExit
-from cluster.telemetry.verdict import Verdict
+from cluster.telemetry.verdict import Finding, FindingKind, Verdict, decide
 from cluster.text.phrases import join_words
 from cluster.user_systems.app_cells.runs import Fault, Run, Runner
 
@@ -26,8 +25,8 @@ class CellResult(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         exited: The drivers that the fault has made exit, and that were restarted.
-        dropped: The kinds of request that a cell which has passed no longer sends.
         is_changed: Whether the `reason` is that the cell has ended unlike the baseline.
+        dropped: The kinds of request that it then no longer sends.
     """
 
     state: Literal["pass", "fail", "unknown"]
@@ -71,28 +70,37 @@ def judge_run(file: ServerFile, run: Run) -> CellResult:
         if violated:
             reason += f", but {display_check(violated[0])} failed even so"
         return CellResult(state="unknown", reason=reason)
-    work = run.records.result.work
     exited = _list_exited_drivers(file, run)
     blamed_on_stop = _list_blamed_on_stop(run)
     if checks := tuple(check for check in violated if check not in blamed_on_stop):
         return CellResult(state="fail", checks=checks, exited=exited)
+    verdict = decide(_list_doubts(file, run, blamed_on_stop, exited))
+    result = CellResult(state="pass", exited=exited, notes=run.records.result.notes)
+    if verdict.kind is Verdict.PASS:
+        return result
+    result = replace(result, state="unknown", reason=verdict.reason)
+    if (status := run.unrecovered) and status.evidence == verdict.reason:
+        dropped = status.detail.values if status.detail else ()
+        result = replace(result, is_changed=True, dropped=tuple(filter(None, dropped)))
+    return result
+
+
+def _list_doubts(file: ServerFile, run: Run, blamed_on_stop: list[str], exited: tuple[str, ...]) -> Iterator[Finding]:
     if blamed_on_stop:
         reason = (
             f"{blamed_on_stop[0]} failed, but perhaps only because faultline stopped a driver between two steps; "
             "let the driver catch its stop signal, and finish its work"
         )
-    elif run.verdict is not Verdict.PASS and not (run.verdict is Verdict.VIOLATION and violated):
-        # A driver that exits at every error looks broken itself, if the fault has broken the application.
-        reason = (work and work.change) or run.reason
-    elif exited and not file.checks:
+        yield Finding(FindingKind.UNEXPLAINED, reason)
+    if run.unrecovered:
+        yield Finding(FindingKind.UNEXPLAINED, run.unrecovered.evidence)
+    if run.verdict is not Verdict.PASS:
+        yield Finding(FindingKind.UNEXPLAINED, run.reason)
+    if exited and not file.checks:
         reason = f"{join_words(exited)} exited with an error, and the file has no check that could judge the result"
-    else:
-        reason = _doubt_recovery(work)
-    notes = run.records.result.notes
-    if reason or work is None:
-        is_changed = work is not None and reason == work.change
-        return CellResult(state="unknown", reason=reason, exited=exited, is_changed=is_changed, notes=notes)
-    return CellResult(state="pass", exited=exited, dropped=work.dropped, notes=notes)
+        yield Finding(FindingKind.UNEXPLAINED, reason)
+    if run.records.result.work is None:
+        yield Finding(FindingKind.UNEXPLAINED, "the run ended before the final checks")
 
 
 def _list_exited_drivers(file: ServerFile, run: Run) -> tuple[str, ...]:
@@ -117,13 +125,6 @@ def _list_blamed_on_stop(run: Run) -> list[str]:
         if suspicion and suspicion.reach is Reach.ALL:
             checks.append(check)
     return checks
-
-
-def _doubt_recovery(work: Work | None) -> str:
-    """An application that has stopped working passes most checks."""
-    if work is None:
-        return "the run ended before the final checks"
-    return work.change or work.doubt
 
 
 def _find_repeating_driver(file: ServerFile, run: Run) -> str:

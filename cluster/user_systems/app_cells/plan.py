@@ -14,6 +14,7 @@ from cluster.text.phrases import format_ordinal
 from cluster.user_systems.app_cells.labels import name_rows, name_statement
 from cluster.user_systems.app_cells.runs import Fault, Run
 from cluster.user_systems.app_cells.units import Unit, list_units
+from cluster.user_systems.application.declarations import Declarations
 from cluster.user_systems.application.patterns import Pattern, Write
 from cluster.user_systems.application.points import Point
 
@@ -82,6 +83,7 @@ class Cell(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         request: The ID of the baseline's request at which it aims, or 0.
         statement: The number of the statement after which it strikes inside a transaction, from 1. Otherwise 0.
+        opening: `BEGIN` or the like, if it strikes between that and the first statement. Otherwise "".
     """
 
     row: Row
@@ -89,16 +91,19 @@ class Cell(msgspec.Struct, frozen=True, kw_only=True):
     fault: Fault
     request: int = 0
     statement: int = 0
+    opening: str = ""
 
     @property
     def is_inside(self) -> bool:
-        return bool(self.statement)
+        return bool(self.statement or self.opening)
 
     def describe(self) -> str:
         if not self.row.caller:
             return f"restart of {self.row.target}"
         moment = ""
-        if self.column is Column.RESET:
+        if self.opening:
+            moment = f" after {self.opening}"
+        elif self.column is Column.RESET:
             moment = f" after its {format_ordinal(self.statement)} statement"  # to `--only`, all numbers are equal
         elif self.is_inside:
             moment = " after its first statement"
@@ -123,7 +128,10 @@ class Gap(msgspec.Struct, frozen=True):
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
-    """`cells` are in the order in which they run. `omitted_count` counts those that `--only` has left out."""
+    """`cells` are in the order in which they run. `omitted_count` counts those that `--only` has left out.
+
+    `bypassed` has the routes that avoid the proxies, unless `--only` names other routes.
+    """
 
     rows: tuple[Row, ...]
     cells: tuple[Cell, ...]
@@ -131,6 +139,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     request_count: int
     kind_count: int
     omitted_count: int = 0
+    bypassed: tuple[str, ...] = ()
 
 
 def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence[str] = ()) -> Plan:
@@ -156,7 +165,24 @@ def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence
         request_count=sum(map(len, planner.kinds)),
         kind_count=len(planner.kinds),
         omitted_count=len(all_cells) - len(cells),
+        bypassed=tuple(_list_bypassed(file, baseline, all_cells, only)),
     )
+
+
+def _list_bypassed(file: ServerFile, baseline: Run, cells: Sequence[Cell], only: Sequence[str]) -> Iterator[str]:
+    """A pattern such as `response lost` asks for that fault on every route, also on one that has no rows."""
+    routes = {cell.row.route if cell.row.caller else cell.describe() for cell in cells}
+    has_general_pattern = not only or not all(any(_names(pattern, route) for route in routes) for pattern in only)
+    declarations = Declarations(file.servers)
+    for each in baseline.unseen:
+        route = f"{each.caller} to {each.target}"
+        is_selected = has_general_pattern or any(_names(pattern, route) for pattern in only)
+        if is_selected and not declarations.is_optional(each.caller, each.target, ""):
+            yield route
+
+
+def _names(pattern: str, route: str) -> bool:
+    return Pattern(route).matches_shapes([pattern]) or Pattern(pattern).matches_shapes([route])
 
 
 def _list_names(cells: Sequence[Cell]) -> str:
@@ -284,7 +310,10 @@ class _Planner:
         del digests[unit.digest_replies(known_steps)]
         label = row.label
         statement = 0
-        if step_index < len(steps) - 1:
+        opening = ""
+        if request.id < unit.statements[0].id:
+            label = opening = request.command
+        elif step_index < len(steps) - 1:
             statement = sum(each.id <= request.id for each in unit.statements)
             label = name_statement(unit.statements[statement - 1])
         pattern = Pattern(
@@ -300,7 +329,7 @@ class _Planner:
             for_us=self._lengths_us.get(column, 0),
             tail_us=self._tail_us,
         )
-        return Cell(row=row, column=column, fault=fault, request=request.id, statement=statement)
+        return Cell(row=row, column=column, fault=fault, request=request.id, statement=statement, opening=opening)
 
     # ---- restarts and gaps ------------------------------------------------------------------------------------------
 
@@ -360,7 +389,8 @@ def _choose_resets(unit: Unit) -> list[int]:
     """Return the steps of a transaction after which to reset its connection.
 
     A client that continues on a new connection keeps only the later writes, and has lost its locks. A check may cover
-    any two of the writes, so each gap between them gets a cell.
+    any two of the writes, so each gap between them gets a cell. After a reset that follows `BEGIN`, nothing is written
+    yet, so a retry looks safe. But it runs outside any transaction.
     """
     writes = [each for each in unit.statements if each.may_write]
     if not writes:
@@ -369,7 +399,8 @@ def _choose_resets(unit: Unit) -> list[int]:
     for statement in (unit.statements[0], *writes[:-1]):
         if statement.point_key != unit.last.point_key:
             indexes.setdefault(statement.point_key, unit.find_step(statement))
-    return list(indexes.values())
+    opening_step = unit.find_step(unit.statements[0]) - 1
+    return [*([opening_step] if opening_step >= 0 else []), *indexes.values()]
 
 
 def _digest(unit: Unit) -> str:

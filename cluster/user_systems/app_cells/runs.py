@@ -7,6 +7,7 @@ from typing import Protocol
 import msgspec
 from msgspec.structs import replace
 
+from cluster.check.violation import UNKNOWN
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.failure_story.diagnosis import Diagnosis, LateResult
 from cluster.failure_story.records import StoryRecords
@@ -19,6 +20,7 @@ from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.verdict import Verdict
 from cluster.user_systems.app_cells.unseen import UnseenRoute
+from cluster.user_systems.checking.problems import RECOVERY
 from cluster.user_systems.sim.run.outcome import ProgramOutcome
 
 
@@ -102,6 +104,12 @@ class Run(msgspec.Struct, kw_only=True, dict=True):
         return self.records.result.at_us
 
     @property
+    def unrecovered(self) -> CheckStatusChanged | None:
+        """The status of the `recovery` check, if that is unknown."""
+        statuses = (item for item in self.items if isinstance(item, CheckStatusChanged))
+        return next((each for each in statuses if each.check_name == RECOVERY and each.state == UNKNOWN), None)
+
+    @property
     def strike(self) -> FaultBegan | None:
         return next((event for event in self.records.context if isinstance(event, FaultBegan)), None)
 
@@ -120,7 +128,7 @@ class Runner(Protocol):
     def run_cell(self, fault: Fault) -> Run: ...
 
     def continue_run(self, run: Run, check: str) -> LateResult | None:
-        """Return whether `recovery`, or a check with `within`, would have passed later. None means unknown."""
+        """Return whether a check that has waited in vain would have passed later. None means unknown."""
 
     def encode_failure(self, run: Run, diagnosis: Diagnosis) -> tuple[str, bytes]:
         """Return the suffix and the contents of the file that keeps a failed run."""

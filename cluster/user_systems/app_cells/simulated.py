@@ -3,30 +3,23 @@
 A cell is thus the same as the baseline until its fault strikes.
 """
 
-from typing import Final
-
 import msgspec
 from msgspec.structs import replace
 
-from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.failure_story.diagnosis import Diagnosis, LateResult
 from cluster.server_file.model import ServerFile
-from cluster.telemetry.applications.work import StalledKind
-from cluster.telemetry.events import Event, FaultEnded
+from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.user_systems.app_cells.runs import Fault, Run
 from cluster.user_systems.sim.driver import record_into, run_program
 from cluster.user_systems.sim.plan import SweepPlan, build_plan, choose_setup
 from cluster.user_systems.sim.repros.repro import Program, ProgramRepro
-from cluster.user_systems.sim.run.outcome import ProgramOutcome, TurnWatcher
 from cluster.user_systems.sim.run.signature import sign
 from cluster.user_systems.sim.search import lateness
 from cluster.user_systems.sim.servers.files import SERVER_SEEDS, add_servers
 from cluster.user_systems.sim.setup import ProgramSetup, check_setup
-
-_PATIENCE_US: Final[Micros] = 330 * SECOND  # few circuit breakers and backoffs wait for more than five minutes
 
 
 class SimulatedRunner(msgspec.Struct, frozen=True):
@@ -50,38 +43,18 @@ class SimulatedRunner(msgspec.Struct, frozen=True):
     def _build_setup(self, work_us: Micros) -> ProgramSetup:
         return choose_setup(self._build_plan(work_us, "none"), self.seed)
 
-    def _run(self, setup: ProgramSetup, watch: TurnWatcher | None = None) -> Run:
+    def _run(self, setup: ProgramSetup) -> Run:
         check_setup(setup)
         items: list[Event | HistoryLine] = []
-        outcome = run_program(self.program.launcher, setup, record_into(items), watch=watch)
+        outcome = run_program(self.program.launcher, setup, record_into(items))
         reason = outcome.undecided.evidence if outcome.undecided else outcome.reason
         return Run(items=items, verdict=outcome.verdict, reason=reason, outcome=outcome)
 
     def continue_run(self, run: Run, check: str) -> LateResult | None:
         assert run.outcome is not None
-        detail = run.records.violations[check].detail
-        if detail and detail.stalled:
-            return self._await_recovery(run.outcome, detail.stalled)
         launcher = self.program.launcher
         late = lateness.continue_run(launcher, run.outcome, check, lateness.QUICK_TURNS_MAX, lambda *_: None)
         return late and replace(late, is_budget_spent=False)  # a table has no room for that in every story
-
-    def _await_recovery(self, outcome: ProgramOutcome, stalled: StalledKind) -> LateResult | None:
-        """Repeat a run with far more patience, and return when the dead kind of request succeeds again, if it does."""
-        options = outcome.setup.options
-        options = replace(options, recovery_min_us=options.recovery_min_us + _PATIENCE_US)
-        watch = lateness.limit_turns(outcome, lateness.QUICK_TURNS_MAX)
-        try:
-            longer = self._run(replace(outcome.setup, options=options), watch)
-        except EnvironmentFailed, UsageError:  # a rare task that cannot be simulated must not cost the report
-            return None
-        healed_us = max(each.at_us for each in longer.records.context if isinstance(each, FaultEnded))
-        for request in longer.requests:
-            is_same_kind = ((request.source, request.target), request.shape) == (stalled.nodes, stalled.kind.shape)
-            has_succeeded = request.ended_us and not request.loss and not request.is_error
-            if is_same_kind and has_succeeded and request.sent_us > healed_us:
-                return LateResult(request.ended_us - healed_us)
-        return None
 
     def encode_failure(self, run: Run, diagnosis: Diagnosis) -> tuple[str, bytes]:
         outcome = run.outcome

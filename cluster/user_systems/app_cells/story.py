@@ -26,6 +26,7 @@ from cluster.user_systems.app_cells.comparison import NO_DIFFERENCE, Comparison,
 from cluster.user_systems.app_cells.plan import Cell, Column
 from cluster.user_systems.app_cells.runs import Run, format_length
 from cluster.user_systems.app_cells.units import Unit
+from cluster.user_systems.checking.problems import RECOVERY
 
 Mark = Literal["same", "fault", "added", "missing"]
 
@@ -67,12 +68,12 @@ def tell_story(file: ServerFile, baseline: Run, cell: Cell, run: Run, diagnosis:
     status = run.records.violations[diagnosis.check]
     is_draining = status.output is not None and status.output.decline is not None
     advice = story.advice
-    if status.detail and status.detail.hint:  # how to allow an exit
-        advice += (f"Hint: {status.detail.hint}.",)
     lines = tuple(teller.list_lines())
-    if status.detail and status.detail.stalled:
+    if status.check_name == RECOVERY:
         lines += tuple(Line("added", line.text) for line in story.lines if line.is_final)
-        advice += (advise_on_outage(diagnosis.late),)
+        advice += (advise_on_outage(status),)
+    elif status.detail and status.detail.hint:  # how to allow an exit
+        advice += (f"Hint: {status.detail.hint}.",)
     has_named_difference = any(has_id(line.text, story.followed_id) for line in lines if line.mark != "same")
     clarity = sum((teller.has_struck_trail, has_named_difference))
     return CellStory(story.headline, lines, advice, is_draining, clarity, teller.list_repeated())
@@ -197,6 +198,8 @@ class _Teller:
             return f"the response is lost, so {victim} cannot know the result"
         if self._cell.column is Column.RESPONSE_LATE:
             return self._describe_delay(victim)
+        if self._cell.opening:
+            return f"the connection is reset just after {self._cell.opening}"
         if self._cell.column is Column.RESET:
             return "the connection is reset before the next statement"
         if self._cell.column is Column.CRASH:

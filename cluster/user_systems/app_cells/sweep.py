@@ -16,15 +16,15 @@ from cluster.server_file.model import ServerFile
 from cluster.sim.sweep.engines import Chunk, Engine
 from cluster.telemetry.applications.work import Work
 from cluster.telemetry.display.check_names import display_check
-from cluster.telemetry.verdict import RunVerdict, Verdict
+from cluster.telemetry.verdict import Finding, FindingKind, Verdict
 from cluster.user_systems.app_cells.exit_log import read_exit_log
 from cluster.user_systems.app_cells.judging import Trial, try_cell
 from cluster.user_systems.app_cells.plan import Cell, build_plan
 from cluster.user_systems.app_cells.runs import Fault, Run, Runner
 from cluster.user_systems.app_cells.story import CellStory, Line, tell_story
 from cluster.user_systems.app_cells.table import Failure, Table
-from cluster.user_systems.application.habits import learn_habits, list_silent_workers
-from cluster.user_systems.application.redirects import describe_lasting_redirect
+from cluster.user_systems.application.ending import SETTLE_US
+from cluster.user_systems.application.habits import learn_habits
 
 WORK_US: Final[Micros] = 10 * SECOND  # a task that runs every 5 s is seen, and one request a second is enough work
 PAUSE_US: Final[Micros] = 35 * SECOND  # just over the commonest lease
@@ -108,17 +108,18 @@ class TableSweep:
         table.stop = self._judge_baseline(baseline)
         # The warning about that exit would repeat the story, and in real time name a log that has been deleted.
         exited = table.exit_log.program.node if table.exit_log else None
-        table.remarks += [warning.text for warning in baseline.records.result.warnings if warning.node != exited]
+        evidence = {status.evidence for status in baseline.records.violations.values()}
+        warnings = (each for each in baseline.records.result.warnings if each.text not in evidence)
+        table.remarks += [warning.text for warning in warnings if warning.node != exited]
         if table.stop:
             return None
-        table.remarks += _list_redirect_remarks(table.file, baseline)
         table.plan = build_plan(table.file, baseline, self._options.pause_us, self._options.only)
         self.activity = "repeating the run without faults"
         self._on_change(self)
         table.stop = self._repeat_baseline(baseline)
         return None if table.stop else baseline
 
-    def _judge_baseline(self, baseline: Run) -> RunVerdict | None:
+    def _judge_baseline(self, baseline: Run) -> Finding | None:
         if story := build_failure_story(baseline.records):
             lines = tuple(Line("same", line.text) for line in story.lines)
             self.table.baseline_story = CellStory(story.headline, lines, story.advice)
@@ -126,32 +127,30 @@ class TableSweep:
             if log and log.program.is_suite:
                 headline = f"Without any fault, the suite `{log.program.name}` fails."
                 self.table.baseline_story = CellStory(headline, lines, story.advice)
-                return RunVerdict(Verdict.VIOLATION, "the suite fails without any fault; fix that first")
+                return Finding(FindingKind.VIOLATED, "the suite fails without any fault; fix that first")
             check = display_check(story.check)
-            return RunVerdict(Verdict.VIOLATION, f"the check `{check}` fails without any fault; fix that first")
+            return Finding(FindingKind.VIOLATED, f"the check `{check}` fails without any fault; fix that first")
         if baseline.verdict is not Verdict.PASS:
             hint = baseline.records.result.hint.replace(" (--log-dir)", " (`faultline own`)")
-            reason = "; ".join(filter(None, (baseline.reason, hint)))
-            return RunVerdict(baseline.verdict, f"without any fault, {reason}")
-        work = baseline.records.result.work
-        if work and work.doubt:  # a cell is shorter, so it could end before the application breaks
-            return RunVerdict(Verdict.UNKNOWN, f"without any fault, {work.doubt}; fix that first")
+            reason = baseline.unrecovered.evidence if baseline.unrecovered else baseline.reason
+            reason = "; ".join(filter(None, (reason, hint)))
+            return Finding(FindingKind(baseline.verdict), f"without any fault, {reason}")
         stopped = {stop.node for stop in baseline.records.driver_stops}
         for server in self.table.file.servers:
             if server.is_suite and server.node in stopped:
                 reason = f"without any fault, the suite {server.name} did not finish; raise `ready_timeout`"
-                return RunVerdict(Verdict.UNKNOWN, reason)
+                return Finding(FindingKind.UNEXPLAINED, reason)
         return None
 
-    def _repeat_baseline(self, baseline: Run) -> RunVerdict | None:
+    def _repeat_baseline(self, baseline: Run) -> Finding | None:
         """Make sure that a run leaves nothing behind that fails the next. Every cell would be blamed for it."""
         try:
             second = self._runner.run_baseline(self._options.work_us)
         except UsageError as error:  # a check has failed before the work
-            return RunVerdict(Verdict.UNKNOWN, f"{_OUTSIDE_STATE}. The second run without faults failed: {error}")
+            return Finding(FindingKind.UNEXPLAINED, f"{_OUTSIDE_STATE}. The second run without faults failed: {error}")
         if check := next(iter(second.records.violations), ""):
             reason = f"{display_check(check)} passed in one run without faults, and failed in the next"
-            return RunVerdict(Verdict.UNKNOWN, f"{reason}; {_OUTSIDE_STATE}")
+            return Finding(FindingKind.UNEXPLAINED, f"{reason}; {_OUTSIDE_STATE}")
         if baseline.outcome and second.outcome and baseline.outcome.trace_hash != second.outcome.trace_hash:
             self.table.remarks.append(
                 "two runs without faults differed, so a repro may not replay; `faultline sim` shows where they differ"
@@ -164,8 +163,10 @@ class TableSweep:
         table = self.table
         work = baseline.records.result.work or Work()
         finished = _list_finished_drivers(table.file, baseline)
-        habits = learn_habits(table.file.servers, work, baseline.began_us, baseline.ended_us, finished)
-        table.silences = list_silent_workers(table.file.servers, work, baseline.ended_us)
+        habits = learn_habits(table.file.servers, work, baseline.ended_us, finished)
+        # A leak must have as long to show as the baseline had, unless that has waited for something.
+        trial_us = min(baseline.ended_us - baseline.began_us, self._options.work_us + SETTLE_US)
+        habits = replace(habits, trial_us=trial_us)
         self.activity = ""
         self._on_change(self)
         self._cells_began_s = time.monotonic()
@@ -181,7 +182,7 @@ class TableSweep:
                 self._add(baseline, cell, trial)
                 self._on_change(self)
                 if 0 < self._options.stop_after <= len(table.list_cells("fail")) and cell is not table.cells[-1]:
-                    table.stop = RunVerdict(Verdict.VIOLATION, "--stop has left out the others")
+                    table.stop = Finding(FindingKind.VIOLATED, "--stop has left out the others")
                     return
         finally:
             if isinstance(chunks, Generator):
@@ -205,11 +206,10 @@ class TableSweep:
                 self._save(failure, run, diagnosis)
 
     def _test_lateness(self, baseline: Run) -> None:
-        """Add to each example's story whether its work is lost or its outage lasts, or whether it is only late."""
+        """Add to each example's story whether its work is lost, or only late."""
         for failure, run in self._examples.items():
             status = run.records.violations[failure.check]
-            is_outage = status.detail and status.detail.stalled
-            if not is_outage and not (status.output and status.output.within_us):
+            if not (status.output and status.output.may_be_late):
                 continue
             self.activity = f"testing whether {failure.check} would pass later"
             self._on_change(self)
@@ -233,15 +233,6 @@ class TableSweep:
 
     def _estimate_cost_us(self, cell: Cell) -> Micros:
         return cell.fault.work_us + self._start_cost_us
-
-
-def _list_redirect_remarks(file: ServerFile, baseline: Run) -> list[str]:
-    """This cannot change the verdict: a correct form also redirects each request, once its first ones were invalid."""
-    drivers = {server.node for server in file.servers if server.is_driver and not server.is_suite}
-    redirect = describe_lasting_redirect(request for request in baseline.requests if request.source in drivers)
-    if not redirect:
-        return []
-    return [f"without any fault, {redirect}; if that is an error page, a ✓ does not show that the application works"]
 
 
 def _list_finished_drivers(file: ServerFile, baseline: Run) -> set[str]:

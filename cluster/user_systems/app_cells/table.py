@@ -1,11 +1,12 @@
 """`Table`: the results of the cells so far, their failures by cause, and the verdict."""
 
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from string import ascii_lowercase
 
 from cluster.core.types import Micros
 from cluster.server_file.model import ServerFile
-from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
+from cluster.telemetry.verdict import ExitCode, Finding, FindingKind, RunVerdict, decide
 from cluster.text.phrases import format_count
 from cluster.user_systems.app_cells.exit_log import ExitLog
 from cluster.user_systems.app_cells.judging import CellResult
@@ -40,12 +41,11 @@ class Table:
     """It has no `plan` until the baseline has passed.
 
     Attributes:
-        stop: The verdict of a table that ended before its cells, or before all of them had run.
+        stop: Why a table ended before its cells, or before all of them had run.
         baseline_story: Why the baseline has failed a check, if it has.
         exit_log: The output of the program whose exit is that failure. It is saved as `exit_log_path`.
-        unseen: See `Run`. They do not change the verdict, since a route may have no traffic.
+        unseen: See `Run`.
         remarks: The notes and warnings of the baseline, and those about the table itself.
-        silences: The workers that stopped in the middle of the baseline, and for how long each was silent.
     """
 
     file: ServerFile
@@ -53,13 +53,12 @@ class Table:
     plan: Plan | None = None
     results: dict[Cell, CellResult] = field(default_factory=dict)
     failures: list[Failure] = field(default_factory=list)
-    stop: RunVerdict | None = None
+    stop: Finding | None = None
     baseline_story: CellStory | None = None
     exit_log: ExitLog | None = None
     exit_log_path: str = ""
     unseen: tuple[UnseenRoute, ...] = ()
     remarks: list[str] = field(default_factory=list)
-    silences: list[tuple[str, Micros]] = field(default_factory=list)
 
     @property
     def cells(self) -> tuple[Cell, ...]:
@@ -93,37 +92,35 @@ class Table:
         return [failure.letter for failure in self.failures if cell in failure.stories]
 
     def derive_verdict(self) -> RunVerdict:
-        faults = format_count(len(self.cells), "fault")
-        failed_count = len(self.list_cells("fail"))
-        if failed_count:
+        return decide(self._list_findings())
+
+    def _list_findings(self) -> Iterator[Finding]:
+        if failed_count := len(self.list_cells("fail")):
             verb = "breaks" if failed_count == 1 else "break"
             reason = f"{failed_count:,} of {format_count(len(self.results), 'fault')} {verb} a check"
-            if self.stop is None:
-                return RunVerdict(Verdict.VIOLATION, reason)
-            return RunVerdict(Verdict.VIOLATION, f"{reason}; {self.stop.reason}", self.stop.abort_code)
+            yield Finding(FindingKind.VIOLATED, f"{reason}; {self.stop.text}" if self.stop else reason)
         if self.stop:
-            return self.stop
+            yield self.stop
+            return
         assert self.plan is not None
         if vacuity := self._explain_lack_of_rows(self.plan):
-            return RunVerdict(Verdict.VACUOUS, vacuity)
+            yield Finding(FindingKind.UNTESTED, vacuity)
+            return
+        faults = format_count(len(self.cells), "fault")
         if unknown := self.list_cells("unknown"):
-            if all(self.results[cell].is_changed for cell in unknown):
-                reason = f"after {len(unknown):,} of {faults}, the application was not seen to work as before"
-                return RunVerdict(Verdict.UNKNOWN, reason)
-            verb = "has" if len(unknown) == 1 else "have"
-            return RunVerdict(Verdict.UNKNOWN, f"no check failed, but {len(unknown):,} of {faults} {verb} no result")
-        if self.plan.gaps:
-            route = self.plan.gaps[0].route
-            return RunVerdict(
-                Verdict.UNKNOWN,
-                f"no check failed in {faults}, but the traffic from {route} was not tried; "
-                "to test only the rest, select it with --only",
-            )
+            yield Finding(FindingKind.UNEXPLAINED, self._describe_unknown(unknown, faults))
+        for route in [*(gap.route for gap in self.plan.gaps), *self.plan.bypassed]:
+            advice = "to test only the rest, select its routes with --only"
+            reason = f"no check failed in {faults}, but the traffic from {route} was not tried; {advice}"
+            yield Finding(FindingKind.UNTESTED, reason)
         harm = "breaks a check" if self.file.checks else "stops the application"
-        reason = f"{faults} tried, and none {harm}"
-        if dropping_count := sum(bool(result.dropped) for result in self.results.values()):
-            reason += f", but after {dropping_count:,} it no longer sends every kind of request"
-        return RunVerdict(Verdict.PASS, reason)
+        yield Finding(FindingKind.REMARK, f"{faults} tried, and none {harm}")
+
+    def _describe_unknown(self, cells: list[Cell], faults: str) -> str:
+        if all(self.results[cell].is_changed for cell in cells):
+            return f"after {len(cells):,} of {faults}, the application was not seen to work as before"
+        verb = "has" if len(cells) == 1 else "have"
+        return f"no check failed, but {len(cells):,} of {faults} {verb} no result"
 
     def _explain_lack_of_rows(self, plan: Plan) -> str:
         if plan.kind_count and plan.cells:
@@ -144,7 +141,7 @@ class Table:
             return  # only a detail of the stories is missing
         rest = f"{len(self.cells) - len(self.results):,} of {format_count(len(self.cells), 'fault')} did not run"
         reason = f"{error or 'interrupted'}, so {rest if self.plan else 'no fault was tried'}"
-        self.stop = RunVerdict(Verdict.UNKNOWN, reason, ExitCode.ENVIRONMENT if error else ExitCode.INTERRUPTED)
+        self.stop = Finding(FindingKind.UNEXPLAINED, reason, ExitCode.ENVIRONMENT if error else ExitCode.INTERRUPTED)
 
 
 def _share_cause(cell: Cell, story: CellStory, other: Cell, other_story: CellStory) -> bool:

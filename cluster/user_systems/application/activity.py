@@ -1,21 +1,26 @@
 """`ActivityTally`: keeps the `Activity` of each kind of real request, and of each table that sends any."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from copy import copy
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.core.types import Micros
-from cluster.telemetry.applications.activity import Activity
-from cluster.telemetry.applications.work import NO_RESPONSE, RequestKind
+from cluster.telemetry.applications.activity import Activity, AnswerOutcome, AnswerPace, Pace
+from cluster.telemetry.applications.work import RequestKind
+from cluster.user_systems.application.faults import FaultHistory
 from cluster.user_systems.application.kinds import RECURRING_MIN
+from cluster.user_systems.application.new_work import NewWork
 
-_STATUSES_MAX: Final = 32  # HTTP has few more in use; a database's errors can all differ
+NOTHING: Final = "nothing"  # the answer to a poll that has found no work, unless a driver has sent it
+SUCCESS: Final = "success"  # any good response but HTTP's
+STATUSES_MAX: Final = 32  # HTTP has few more in use; a database's errors and the targets of redirects can all differ
 
 
 class ActivityTally:
-    def __init__(self) -> None:
+    def __init__(self, faults: FaultHistory) -> None:
+        self._faults = faults
         self._activities: dict[tuple[str, str, str], Activity] = {}
 
     def _find(self, kind: RequestKind) -> list[Activity]:
@@ -28,43 +33,85 @@ class ActivityTally:
                 self._activities[caller, target, shape] = Activity(caller=caller, target=target, shape=shape)
         return [self._activities[key] for key in keys]
 
+    def _add(self, pace: Pace, now_us: Micros) -> None:
+        self._extend(pace, now_us)
+        pace.count += 1
+
+    def _extend(self, pace: Pace, now_us: Micros) -> None:
+        """Record that the latest occurrence has lasted until now."""
+        if not pace.count:
+            pace.first_us = pace.last_us = now_us
+        gap_us = now_us - pace.last_us
+        if gap_us > pace.longest_gap_us and self._faults.is_calm_since(pace.last_us):
+            pace.longest_gap_us = gap_us
+        pace.last_us = max(pace.last_us, now_us)
+
     def count_try(self, kind: RequestKind, now_us: Micros) -> None:
         for activity in self._find(kind):
-            activity.tries.add(now_us)
+            self._add(activity.tries, now_us)
 
     def count_success(self, kind: RequestKind, now_us: Micros) -> None:
         for activity in self._find(kind):
-            activity.successes.add(now_us)
+            self._add(activity.successes, now_us)
 
-    def count_result(self, kind: RequestKind, status: str, now_us: Micros, *, is_failure: bool, is_calm: bool) -> None:
-        """`is_calm` means that no fault has met the request."""
+    def count_end(self, kind: RequestKind, now_us: Micros, *, is_answered: bool) -> None:
         for activity in self._find(kind):
-            activity.tries.extend(now_us)
-            if not is_failure and status != NO_RESPONSE:
-                activity.answers.add(now_us)
-            if not is_calm:
-                continue
-            if status not in activity.statuses and len(activity.statuses) < _STATUSES_MAX:
-                activity.statuses += (status,)
-            activity.latest = (*activity.latest, status)[-RECURRING_MIN:]
-            if is_failure:
-                activity.failed_us = now_us
+            self._extend(activity.tries, now_us)
+            if is_answered:
+                self._add(activity.answers, now_us)
 
-    def forget_results(self) -> None:
-        """Call this when a fault begins."""
+    def count_answer(
+        self, kind: RequestKind, answer: str, outcome: AnswerOutcome, sent_us: Micros, now_us: Micros
+    ) -> None:
+        if not self._faults.is_calm_since(sent_us):
+            return
+        for activity in self._find(kind):
+            activity.latest = (*activity.latest, answer)[-RECURRING_MIN:]
+            if outcome == "failed":
+                activity.failed_us = now_us
+            if answer not in activity.paces:
+                if len(activity.paces) >= STATUSES_MAX:
+                    continue
+                activity.statuses += (answer,)
+                activity.paces[answer] = AnswerPace(outcome=outcome)
+            pace = activity.paces[answer]
+            self._add(pace, now_us)
+            if outcome == "ok" and answer != NOTHING and pace.count >= RECURRING_MIN:
+                activity.usual = activity.usual or answer
+
+    def begin_fault(self, *, is_first: bool) -> None:
         for activity in self._activities.values():
+            if is_first:
+                activity.before = activity.latest
+                activity.usual = activity.usual or _find_only_good_answer(activity)
             activity.latest = ()
             activity.failed_us = 0
 
-    def summarize(self, waiting: Iterable[RequestKind], now_us: Micros) -> tuple[Activity, ...]:
+    def summarize(
+        self, waiting: Iterable[RequestKind], new_work: Mapping[str, NewWork], now_us: Micros
+    ) -> tuple[Activity, ...]:
         """`waiting` has the kinds of the blocking reads that have no response yet."""
         for kind in waiting:
             for activity in self._find(kind):
-                activity.tries.extend(now_us)
-                activity.answers.extend(now_us)
+                self._extend(activity.tries, now_us)
+                self._extend(activity.answers, now_us)
+        for table, work in new_work.items():
+            if whole := self._activities.get((table, "", "")):
+                whole.new_writes = work.new_writes
+                whole.tasks = work.tasks
         return tuple(map(_copy, self._activities.values()))
 
 
+def _find_only_good_answer(activity: Activity) -> str:
+    good = [answer for answer, pace in activity.paces.items() if pace.outcome == "ok" and answer != NOTHING]
+    return good[0] if len(good) == 1 else ""
+
+
 def _copy(activity: Activity) -> Activity:
-    tries, answers, successes = map(copy, (activity.tries, activity.answers, activity.successes))
-    return replace(activity, tries=tries, answers=answers, successes=successes)
+    return replace(
+        activity,
+        tries=copy(activity.tries),
+        answers=copy(activity.answers),
+        successes=copy(activity.successes),
+        paces={answer: copy(pace) for answer, pace in activity.paces.items()},
+    )

@@ -1,52 +1,35 @@
-"""`Ending`: the last steps of an application's run, from the end of the faults to the last run of the checks."""
+"""`Ending`: the last steps of an application's run, from the end of the faults to its result."""
 
-from collections.abc import Callable, Iterator, Sequence
-from typing import Final, NamedTuple
+from collections.abc import Iterator, Sequence
+from typing import Final
 
-from cluster.core.types import MS, SECOND, Micros, NodeId
+from msgspec.structs import replace
+
+from cluster.core.types import SECOND, Micros
 from cluster.server_file.model import Server
 from cluster.telemetry.applications.activity import Baseline
-from cluster.telemetry.applications.work import Work
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.user_systems.application.exits import ExitPolicy
 from cluster.user_systems.application.faults import AFTERMATH_US, FaultHistory
-from cluster.user_systems.application.habits import Comparison
-from cluster.user_systems.application.recovery import Recovery
+from cluster.user_systems.application.habits import learn_habits, list_silent_workers
+from cluster.user_systems.application.observation import WINDOW_US, RecoveryObservation
+from cluster.user_systems.application.restarts import RestartTest
+from cluster.user_systems.application.runtime import Runtime, Wait
 from cluster.user_systems.protocol.control import Problem, ProblemKind
 
 # The harm of a fault often follows its end: a resumed worker writes, or a driver retries. Drivers run so much longer.
 SETTLE_US: Final[Micros] = 2 * SECOND
-_POLL_US: Final[Micros] = 500 * MS  # in real time, the counts arrive no more often
 _STOP_US: Final[Micros] = 60 * SECOND  # a driver that ignores its stop signal is killed well before this
 
 
-class Wait(NamedTuple):
-    """Let the programs run for `timeout_us`, or `until` a condition holds. `reason` explains an unusual wait."""
-
-    timeout_us: Micros
-    until: Callable[[], bool] = lambda: False
-    reason: str = ""
-
-
-class Runtime(NamedTuple):
-    """What real time and simulation each provide. `are_ready` ignores the programs that stay down."""
-
-    now_us: Callable[[], Micros]
-    are_ready: Callable[[], bool]
-    is_running: Callable[[NodeId], bool]
-    stays_down: Callable[[NodeId], bool]
-    stop_drivers: Callable[[], None]
-    read_work: Callable[[], Work]
-    report: Callable[[Problem], None]
-
-
 class Ending:
-    """Perform each `Wait` of `list_steps`, and then run the checks.
+    """Perform each `Wait` of `list_steps`, run the checks, and then perform `list_last_steps`.
+
+    A control run performs only `list_control_steps`.
 
     Attributes:
-        notes, doubt: See `Recovery`.
-        change, dropped: See `Work`.
         broken_driver: Describes a driver that fails every time, or is "".
+        control: The result of a control run.
     """
 
     def __init__(
@@ -58,11 +41,13 @@ class Ending:
         self._exits = exits
         self._options = options
         self._ready_timeout_us = options.init_timeout_us
-        self.notes: list[str] = []
-        self.doubt = ""
-        self.change = ""
-        self.dropped: tuple[str, ...] = ()
+        self._observation: RecoveryObservation | None = None
         self.broken_driver = ""
+        self.control: Baseline | None = None
+
+    @property
+    def notes(self) -> list[str]:
+        return self._observation.notes if self._observation else []
 
     def list_steps(self, runtime: Runtime, *, is_old_repro: bool = False) -> Iterator[Wait]:
         """A repro up to format 12 must not wait any longer than it did."""
@@ -77,7 +62,8 @@ class Ending:
         yield Wait(SETTLE_US)
         yield Wait(self._ready_timeout_us, lambda: not list_unfinished())
         if not is_old_repro:
-            yield from self._await_requests(runtime)
+            self._observation = RecoveryObservation(self._servers, self._faults, self._exits, self._options, runtime)
+            yield from self._observation.list_steps()
             yield from self._try_failing_drivers(runtime)
         for driver in list_unfinished():
             runtime.report(self._describe_unfinished(driver))
@@ -86,75 +72,24 @@ class Ending:
             yield Wait(_STOP_US, have_drivers_exited)
         yield Wait(self._ready_timeout_us, runtime.are_ready)
 
-    def _await_requests(self, runtime: Runtime) -> Iterator[Wait]:
-        """Keep the drivers running until each stalled kind of request works again, is given up, or is dead.
+    def list_last_steps(self, *, is_violated: bool) -> Iterator[Wait]:
+        if self._observation:
+            yield from self._observation.list_last_steps(is_violated=is_violated)
 
-        A cell also waits until the application works as it did in the baseline.
-        """
-        self._exits.is_recovering = True
-        first_reason = ""  # a reason that counted down would make an event of each poll
-        while True:
-            work = runtime.read_work()
-            recovery = self._assess(runtime, work)
-            comparison = self._compare(runtime, work)
-            reason = recovery.explain_wait() or self._explain_comparing(runtime, recovery, comparison)
-            if not reason:
-                break
-            first_reason = first_reason or reason
-            yield Wait(_POLL_US, reason=first_reason)
-        self._exits.is_recovering = False
-        if problem := recovery.find_problem():
-            runtime.report(problem)
-            return
-        self.notes = recovery.list_notes()
-        self.doubt = recovery.describe_doubt()
-        if change := comparison.find_change():
-            self.change = change.text
-        else:
-            self.dropped = tuple(habit.describe() for habit in comparison.list_dropped())
-
-    def _assess(self, runtime: Runtime, work: Work) -> Recovery:
-        return Recovery(
-            work,
-            self._faults,
-            runtime.now_us(),
-            self._options,
-            finished=self._exits.list_ended_tables(),
-            stopped=self._find_stopped(runtime, work),
-        )
-
-    @property
-    def _baseline(self) -> Baseline:
-        """A cell whose fault has never struck needs no comparison."""
-        return (self._faults.has_begun and self._options.baseline) or Baseline()
-
-    def _compare(self, runtime: Runtime, work: Work) -> Comparison:
-        return Comparison(self._baseline, work, self._faults, runtime.now_us(), self._exits.list_ended_tables())
-
-    def _explain_comparing(self, runtime: Runtime, recovery: Recovery, comparison: Comparison) -> str:
-        """Return why a cell must go on, or "". An application that recovers at the last moment still gets its trial."""
-        trial_us = self._baseline.trial_us
-        if recovery.find_problem() or recovery.remaining_us + trial_us <= 0:
-            return ""
-        change = comparison.find_change()
-        is_on_trial = self._faults.to_lab_us(runtime.now_us()) < self._faults.healed_us + trial_us
-        if change:
-            must_wait = not change.is_final
-        else:
-            must_wait = bool(trial_us) and (is_on_trial or comparison.may_resume_dropped)
-        return "waiting for the application to work as it did without faults" if must_wait else ""
-
-    def _find_stopped(self, runtime: Runtime, work: Work) -> str:
-        """Name a program that stays down, although requests may need it."""
-        called = {kind.target for kind in work.kinds}
-        for server in self._servers:
-            may_end = server.is_driver or self._exits.has_finished(server.node)
-            # A driver can be called too, as for a webhook.
-            is_called = server.group in called if self._options.has_refined_recovery else server.ports
-            is_unneeded = may_end and not is_called
-            if not is_unneeded and not server.is_attached and runtime.stays_down(server.node):
-                return server.name
-        return ""
+    def list_control_steps(self, runtime: Runtime) -> Iterator[Wait]:
+        """Learn the habits. A worker that stops even without faults keeps its habit if work was waiting for it."""
+        earlier = runtime.read_work()
+        yield Wait(WINDOW_US)
+        work = runtime.read_work()
+        finished = self._exits.list_ended_tables()
+        learned = learn_habits(self._servers, work, runtime.now_us(), finished, earlier)
+        silent = list_silent_workers(self._servers, work, runtime.now_us())
+        silent = [habit for habit in silent if habit.caller not in finished]
+        test = RestartTest(self._servers, [habit.caller for habit in silent], runtime)
+        self._exits.is_over = True
+        yield from test.list_steps(self._ready_timeout_us)
+        suspects = [habit for habit in silent if test.has_written_anew(habit.caller)]
+        self.control = replace(learned, habits=(*learned.habits, *suspects))
 
     def _try_failing_drivers(self, runtime: Runtime) -> Iterator[Wait]:
         """Give a driver that has failed every time a try without any fault. A random run seldom has room for one."""

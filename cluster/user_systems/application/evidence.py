@@ -3,9 +3,13 @@
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from cluster.server_file.model import Server
+from cluster.telemetry.applications.activity import Activity
 from cluster.telemetry.applications.work import RequestKind, StruckRequest, Work, select_telling
-from cluster.text.phrases import format_count
+from cluster.text.phrases import format_count, join_words
+from cluster.user_systems.application.declarations import Declarations, quote_optional
 from cluster.user_systems.application.faults import FaultHistory
+from cluster.user_systems.application.habits import Roles, is_gate
 from cluster.user_systems.application.kinds import RECURRING_MIN
 from cluster.user_systems.application.patterns import Pattern
 
@@ -33,6 +37,7 @@ class Evidence(NamedTuple):
 
     work: Work
     faults: FaultHistory
+    servers: Sequence[Server] = ()
     broken_driver: str = ""
     has_checks: bool = True
     has_drivers: bool = True
@@ -41,7 +46,8 @@ class Evidence(NamedTuple):
     is_cell: bool = False
 
     def find_vacuity(self) -> Vacuity | None:
-        if self.has_checks and (vacuity := self._explain_lack_of_work()):
+        needs_work = self.has_checks or not self.has_workload
+        if needs_work and (vacuity := self._explain_lack_of_work()):
             return vacuity
         if self.broken_driver:
             return Vacuity(self.broken_driver, "first make the driver succeed without faults")
@@ -49,6 +55,22 @@ class Evidence(NamedTuple):
             reason = "every fault came after the last request, so none could affect the application"
             hint = 'use `faultline app`, which aims at each request, or repeat the work with on_exit = "restart"'
             return Vacuity(reason, hint)
+        return None if self.is_cell else self._explain_untested_kind()
+
+    def _explain_untested_kind(self) -> Vacuity | None:
+        """The reads of an application can succeed, although every write that its checks are about fails."""
+        declarations = Declarations(self.servers)
+        served = {(kind.caller, kind.shape) for kind in self.work.kinds if _count_successes([kind])}
+        for activity in Roles(self.servers, self.work).list_judged():
+            if not activity.shape or (activity.caller, activity.shape) in served:
+                continue
+            errors = [each for each in activity.statuses if _is_error(activity, each, declarations)]
+            has_recurred = sum(activity.paces[each].count for each in errors) >= RECURRING_MIN
+            if has_recurred and len(errors) == len(activity.statuses) and not declarations.is_optional(*activity.key):
+                kind = f"`{activity.shape}` from {activity.caller} to {activity.target}"
+                reason = f"{kind} only ever got {join_words(errors, 'or')}, so it was not tested"
+                line = quote_optional(activity.target, [activity.shape])
+                return Vacuity(reason, f"make it succeed or, if the application may do without it, {line}")
         return None
 
     def _explain_lack_of_work(self) -> Vacuity | None:
@@ -83,12 +105,15 @@ class Evidence(NamedTuple):
         notes = []
         for struck in () if self.is_cell else self.work.strikes:  # a cell's pattern is not the user's
             notes += _question_strike(struck)
-        lack = self._explain_lack_of_work()
-        if lack is None:
-            notes += _describe_never_working(self.work.kinds)
-        elif not self.has_checks and not self.has_workload:
-            notes.append(f"the application did hardly any work: {lack.reason}")
+        if self._explain_lack_of_work() is None:
+            notes += _describe_refused(self.work.kinds)
         return notes
+
+
+def _is_error(activity: Activity, answer: str, declarations: Declarations) -> bool:
+    """Any other refusal can be what the request is for, as when it looks for a key that must not exist."""
+    is_error = activity.paces[answer].outcome == "failed" or is_gate(answer)
+    return is_error and not declarations.is_expected(activity.target, answer)
 
 
 def _count_work(kinds: Sequence[RequestKind]) -> int:
@@ -110,8 +135,7 @@ def _describe_errors(kind: RequestKind) -> str:
     return f"{kind.describe()} failed {format_count(kind.failed, 'time')}: {kind.commonest_error}"
 
 
-def _describe_never_working(kinds: Sequence[RequestKind]) -> list[str]:
-    """The reads of an application can succeed, although every write that its checks are about fails."""
+def _describe_refused(kinds: Sequence[RequestKind]) -> list[str]:
     broken = [kind for kind in kinds if kind.failed >= RECURRING_MIN and not _count_successes([kind])]
     worst = max((kind for kind in broken if kind.is_work), key=lambda kind: kind.failed, default=None)
     return [f"one kind of request never succeeded: {_describe_errors(worst)}"] if worst else []

@@ -58,6 +58,7 @@ class ExitPolicy:
 
     Attributes:
         is_recovering: Set while a run waits for its requests to succeed again. The last fault then explains any error.
+        is_over: Set once only a test of a silent worker remains. Its restart can make any program exit.
     """
 
     def __init__(
@@ -68,6 +69,7 @@ class ExitPolicy:
         self._is_application = is_application
         self._options = options
         self.is_recovering = False
+        self.is_over = False
         self._drivers = {server.node: _Driver(server.name) for server in servers if server.is_driver}
         self._ended: dict[NodeId, str] = {}  # why each program stays down: "fail" or "finish"
         self._supervised = Counter[str]()  # the exits that only a fault excuses, by the server's name
@@ -94,7 +96,9 @@ class ExitPolicy:
 
     def decide(self, exit: UnexpectedExit, *, has_stack_trace: bool) -> ExitDecision:
         server = self._servers.get(exit.process)
-        if server is None or exit.exit_code is None or exit.exit_code in _SHELL_SIGNAL_CODES:
+        if self.is_over:
+            decision = ExitDecision("finish")
+        elif server is None or exit.exit_code is None or exit.exit_code in _SHELL_SIGNAL_CODES:
             decision = ExitDecision("fail")
         elif server.is_driver:
             decision = self._decide_for_driver(server, exit)

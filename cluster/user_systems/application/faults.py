@@ -15,6 +15,7 @@ class FaultHistory:
 
     Attributes:
         verbs: Those of all faults so far.
+        first_us: When the first fault began, in lab time, or 0.
         healed_us: When a fault ended last, in lab time, or 0.
         longest_us: The length of the longest fault that has ended.
         action_targets: The nodes for which a command of the user's has run.
@@ -25,6 +26,7 @@ class FaultHistory:
         self._began_us: dict[int, Micros] = {}  # of the active faults, by ID
         self.verbs: set[str] = set()
         self.are_all_random = True
+        self.first_us: Micros = 0
         self.healed_us: Micros = 0
         self.longest_us: Micros = 0
         self.action_targets: set[NodeId] = set()
@@ -37,6 +39,7 @@ class FaultHistory:
                 self.longest_us = max(self.longest_us, at_us - self._began_us.pop(event.id))
         elif event.kind != "every":  # only the faults that it injects count
             self._began_us[event.id] = at_us
+            self.first_us = self.first_us or at_us
             self.verbs.add(event.kind)
             self.are_all_random &= event.by == NEMESIS
             if event.kind == "action":

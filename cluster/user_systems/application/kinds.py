@@ -62,7 +62,6 @@ class KindState:
     slow_before: int = 0  # the requests before the first fault that took as long as a long poll
     was_held: bool = False  # whether one of them had no response, until its timeout or that fault
     failures_before: int = 0  # in a row, until the first fault
-    failures_in_a_row: int = 0  # since the last success, without those of the requests that a fault has met
     has_recurred: bool = False  # whether it has succeeded twice without a fault in between
     was_timing_out: bool = False  # whether its callers were already giving up on it when the first fault began
     has_met_fault: bool = False
@@ -83,6 +82,7 @@ class Attempt:
     is_counted: bool = False
     is_lost: bool = False
     is_empty: bool = False
+    is_new_write: bool = False  # see `NewWork`
 
     @property
     def is_poll(self) -> bool:

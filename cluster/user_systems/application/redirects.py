@@ -7,13 +7,13 @@ from typing import Final
 
 from cluster.telemetry.event_types.requests import RequestRecord
 from cluster.user_systems.application.kinds import RECURRING_MIN
+from cluster.user_systems.decoding.http import REDIRECTS
 
-_REDIRECTS: Final = (301, 302, 303, 307, 308)  # 304 only says that the caller's copy is current
 _LASTING_MIN: Final = 5  # fewer redirects in a row can be chance, or a driver's last steps after it has logged out
 
 
 def is_redirect(request: RequestRecord) -> bool:
-    return request.http_status in _REDIRECTS
+    return request.http_status in REDIRECTS
 
 
 def describe_lasting_redirect(requests: Iterable[RequestRecord]) -> str:

@@ -1,4 +1,4 @@
-"""Finds the stalled and the failing kinds of request, and decides which of their errors are failures."""
+"""Finds the stalled kinds of request, and decides which of their errors are failures."""
 
 from collections import defaultdict
 from collections.abc import Container, Iterator, Sequence
@@ -8,11 +8,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.applications.work import NO_RESPONSE, FailingKind, StalledKind
+from cluster.telemetry.applications.work import NO_RESPONSE, StalledKind
 from cluster.user_systems.application.kinds import RECURRING_MIN, KindState, generalize
 
 _BLOCKED_US: Final[Micros] = 10 * SECOND  # longer than a broken server usually takes to return its error
-_FAILING_MIN: Final = 5  # fewer failures in a row can be chance, or a pool's stale connections
 
 
 def list_standbys(kinds: Sequence[KindState]) -> list[KindState]:
@@ -62,17 +61,6 @@ def list_stalled(kinds: Sequence[KindState], standbys: Container[KindState], now
             described = replace(described, poll_timeouts=0)
         stalled.append(described)
     return tuple(stalled)
-
-
-def list_failing(kinds: Sequence[KindState], standbys: Container[KindState]) -> tuple[FailingKind, ...]:
-    """Find the work that has stopped succeeding, whether or not a fault is to blame."""
-    failing = []
-    for kind in kinds:
-        failures = kind.failures_in_a_row + kind.aftermath.failed_connections
-        is_standby = kind in standbys and not kind.has_recurred
-        if kind.counts.is_work and kind.counts.succeeded and failures >= _FAILING_MIN and not is_standby:
-            failing.append(FailingKind(kind=kind.copy_counts(), failures=failures, error=kind.error))
-    return tuple(failing)
 
 
 def _merge_unique_shapes(kinds: Sequence[KindState]) -> Iterator[KindState]:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, Micros
 from cluster.server_file.model import Server
+from cluster.telemetry.applications.activity import AnswerOutcome
 from cluster.telemetry.applications.work import (
     ERRORS_MAX,
     KINDS_MAX,
@@ -28,18 +29,19 @@ from cluster.telemetry.applications.work import (
 )
 from cluster.telemetry.event_types.traffic import ALL_CLIENTS
 from cluster.telemetry.events import FaultBegan, FaultEnded
-from cluster.user_systems.application.activity import ActivityTally
+from cluster.user_systems.application.activity import NOTHING, SUCCESS, ActivityTally
 from cluster.user_systems.application.faults import FaultHistory
 from cluster.user_systems.application.kinds import Aftermath, Attempt, KindState, Route, generalize
-from cluster.user_systems.application.stalls import list_failing, list_stalled, list_standbys
+from cluster.user_systems.application.new_work import NewWork
+from cluster.user_systems.application.stalls import list_stalled, list_standbys
 from cluster.user_systems.decoding.model import LOGIN, Blocking, Request, RequestEvent
 
 # A caller that closes its socket sooner has not timed out: it ignores the response, or has closed only one half.
 _TIMEOUT_MIN_US: Final[Micros] = 200 * MS
 _LONG_POLL_MIN_US: Final[Micros] = 100 * MS  # on one machine, a server that has the answer takes far less time
 _GENERAL_KINDS_MAX: Final = 100  # one for each command that an application uses
+
 _NO_CONNECTION: Final = "no connection"
-_SUCCESS: Final = "success"  # the status of any good response but HTTP's
 
 
 class WorkTally:
@@ -56,18 +58,19 @@ class WorkTally:
         drivers = [server.node for server in servers if server.is_driver]
         self._drivers = {ALL_CLIENTS, *(drivers or self._tables)}
         self._has_drivers = bool(drivers)
-        self._faults = FaultHistory()
-        self._activities = ActivityTally()
+        self.faults = FaultHistory()
+        self._activities = ActivityTally(self.faults)
+        self._new_work = {server.group: NewWork() for server in servers if not server.is_driver}
         self._kinds: dict[tuple[str, str, str, Purpose], KindState] = {}
         self._last_served: dict[Route, KindState] = {}
         self._strikes: list[tuple[Attempt, StruckRequest]] = []
 
     def handle_fault(self, event: FaultBegan | FaultEnded) -> None:
-        is_first = not self._faults.has_begun
-        self._faults.handle_event(event)
-        if not self._faults.is_active:
+        is_first = not self.faults.has_begun
+        self.faults.handle_event(event)
+        if not self.faults.is_active:
             return
-        self._activities.forget_results()
+        self._activities.begin_fault(is_first=is_first)
         for kind in self._kinds.values():
             if is_first:
                 kind.was_timing_out = kind.error == NO_RESPONSE
@@ -92,7 +95,13 @@ class WorkTally:
         if self._is_repro_13:  # the kinds decide how long a run waits for recovery
             shape = request.coarse_shape or shape
             shows_work = not (request.is_routine or request.is_framing)
-        return self._begin(route, shape, "real" if shows_work else "routine", request.blocks, now_us)
+        attempt = self._begin(route, shape, "real" if shows_work else "routine", request.blocks, now_us)
+        if new_work := self._find_new_work(route):
+            attempt.is_new_write = new_work.add_request(request)
+        return attempt
+
+    def _find_new_work(self, route: Route) -> NewWork | None:
+        return self._new_work.get(self._tables.get(route.source, ""))
 
     def _begin(self, route: Route, shape: str, purpose: Purpose, blocks: Blocking, now_us: Micros) -> Attempt:
         if not self.is_counting:
@@ -111,7 +120,7 @@ class WorkTally:
             )
             self._kinds[key] = KindState(counts, blocks, route)
         kind = self._kinds[key]
-        kind.has_met_fault |= self._faults.has_begun
+        kind.has_met_fault |= self.faults.has_begun
         attempt = Attempt(kind, route, now_us)
         kind.waiting[attempt] = None
         self._activities.count_try(kind.counts, now_us)
@@ -143,38 +152,43 @@ class WorkTally:
     def _follow_activity(self, kind: KindState, attempt: Attempt, event: RequestEvent, now_us: Micros) -> None:
         is_drivers = self._has_drivers and kind.counts.is_from_driver
         if not attempt.is_counted and (event.kind == "answered" or not event.is_error):
-            has_own_status = event.is_error or event.kind == "responding"
-            status = event.status if has_own_status else _SUCCESS
-            self._count_result(kind, attempt, status, now_us, is_failure=event.outcome == "failed")
+            self._activities.count_end(kind.counts, now_us, is_answered=event.outcome != "failed")
             if is_drivers and not event.is_error:
                 self._activities.count_success(kind.counts, now_us)
-        # Only the end of a response shows whether a worker's poll has found anything.
-        if not is_drivers and event.kind == "answered" and not event.is_error:
-            is_idle = attempt.is_empty and kind.has_found_data
-            if not is_idle and not attempt.is_lost:
-                self._activities.count_success(kind.counts, now_us)
+        # Only the end of a response shows where it redirects, and whether a worker's poll has found anything.
+        if event.kind != "answered" or attempt.is_lost:
+            return
+        is_idle = attempt.is_empty and not is_drivers
+        answer = NOTHING if is_idle else _name_answer(event)
+        outcome: AnswerOutcome = event.outcome if event.outcome in ("refused", "failed") else "ok"
+        self._activities.count_answer(kind.counts, answer, outcome, attempt.sent_us, now_us)
+        if is_drivers or event.is_error or (is_idle and kind.has_found_data):
+            return
+        self._activities.count_success(kind.counts, now_us)
+        if not attempt.is_new_write and (new_work := self._find_new_work(attempt.route)):
+            new_work.add_fetch(event)
 
-    def _count_result(
-        self, kind: KindState, attempt: Attempt, status: str, now_us: Micros, *, is_failure: bool = False
-    ) -> None:
-        is_calm = self._faults.is_calm_since(attempt.sent_us)
-        self._activities.count_result(kind.counts, status, now_us, is_failure=is_failure, is_calm=is_calm)
+    def _count_no_response(self, kind: KindState, attempt: Attempt, now_us: Micros, *, is_failure: bool) -> None:
+        attempt.is_lost = True
+        self._count_error(kind, NO_RESPONSE, NO_RESPONSE)
+        self._activities.count_end(kind.counts, now_us, is_answered=False)
+        if is_failure:
+            self._activities.count_answer(kind.counts, NO_RESPONSE, "failed", attempt.sent_us, now_us)
 
     def count_reply(self, route: Route, purpose: Purpose, now_us: Micros) -> None:
         """Count data that has followed the caller's, and that is the result of no decoded request."""
         attempt = self._begin(route, f"{purpose} data", purpose, "no", now_us)
         if attempt.kind and self._end(attempt, now_us):
             self._count_success(attempt.kind, attempt, now_us)
-            self._count_result(attempt.kind, attempt, _SUCCESS, now_us)
+            self._activities.count_end(attempt.kind.counts, now_us, is_answered=True)
+            self._activities.count_answer(attempt.kind.counts, SUCCESS, "ok", now_us, now_us)
             self._activities.count_success(attempt.kind.counts, now_us)
 
     def lose(self, attempt: Attempt, now_us: Micros) -> None:
         """Count a request whose connection has broken."""
         if attempt.kind and self._end(attempt, now_us):
-            attempt.is_lost = True
-            self._count_error(attempt.kind, NO_RESPONSE, NO_RESPONSE)
+            self._count_no_response(attempt.kind, attempt, now_us, is_failure=True)
             self._count_failure(attempt.kind, attempt.sent_us, now_us)
-            self._count_result(attempt.kind, attempt, NO_RESPONSE, now_us, is_failure=True)
 
     def abandon(self, attempt: Attempt, now_us: Micros) -> None:
         """Count a request for which its caller no longer waits."""
@@ -182,15 +196,11 @@ class WorkTally:
         if kind is None or kind.blocks == "yes" or now_us - attempt.sent_us < _TIMEOUT_MIN_US:
             self.forget(attempt)
         elif self._end(attempt, now_us):
-            attempt.is_lost = True
-            self._count_error(kind, NO_RESPONSE, NO_RESPONSE)
-            self._count_result(kind, attempt, NO_RESPONSE, now_us, is_failure=kind.blocks == "no" and kind.has_recurred)
+            self._count_no_response(kind, attempt, now_us, is_failure=kind.blocks == "no" and kind.has_recurred)
             kind.failed_us = now_us
-            kind.was_held |= not self._faults.has_begun
-            if self._faults.is_after(attempt.sent_us):
+            kind.was_held |= not self.faults.has_begun
+            if self.faults.is_after(attempt.sent_us):
                 kind.aftermath.timeouts += 1
-            if kind.blocks == "no" and self._faults.is_calm_since(attempt.sent_us):
-                kind.failures_in_a_row += 1
 
     def forget(self, attempt: Attempt) -> None:
         """Expect no response to a request. One that still arrives counts."""
@@ -202,10 +212,12 @@ class WorkTally:
         if self.is_counting and (kind := self._last_served.get(route)):
             kind.error = error
             self._activities.count_try(kind.counts, now_us)
-            kind.has_met_fault |= self._faults.has_begun
+            kind.has_met_fault |= self.faults.has_begun
             kind.aftermath.unconnected_us = now_us
-            if self._faults.is_calm_since(now_us):
+            if self.faults.is_calm_since(now_us):
                 kind.aftermath.failed_connections += 1
+            if kind.aftermath.failed_connections > 1:  # the first can have been to `::1`
+                self._activities.count_answer(kind.counts, _NO_CONNECTION, "failed", now_us, now_us)
 
     def count_strike(self, attempt: Attempt) -> None:
         if attempt.kind:
@@ -221,26 +233,25 @@ class WorkTally:
         if attempt.kind is None or attempt.is_counted or not self.is_counting:
             return False
         attempt.is_counted = True
-        if not self._faults.has_begun and now_us - attempt.sent_us >= _LONG_POLL_MIN_US:
+        if not self.faults.has_begun and now_us - attempt.sent_us >= _LONG_POLL_MIN_US:
             attempt.kind.slow_before += 1
         return True
 
     def _count_success(self, kind: KindState, attempt: Attempt, now_us: Micros) -> None:
         kind.counts.succeeded += 1
-        if not self._faults.has_begun:
+        if not self.faults.has_begun:
             kind.counts.before += 1
-        elif self._faults.is_after(attempt.sent_us):
+        elif self.faults.is_after(attempt.sent_us):
             kind.counts.after += 1
         kind.route = attempt.route
         # When a fault frees a lock, each request that has waited for it can get it in turn.
-        is_calm = self._faults.is_calm_since(min(kind.last_success_us, attempt.sent_us))
+        is_calm = self.faults.is_calm_since(min(kind.last_success_us, attempt.sent_us))
         kind.has_recurred |= bool(kind.last_success_us) and is_calm
         kind.first_success_us = kind.first_success_us or now_us
         kind.last_success_us = now_us
         kind.error = ""
         kind.failed_us = 0
         kind.failures_before = 0
-        kind.failures_in_a_row = 0
         if kind.counts.purpose == "real":
             self._last_served[attempt.route] = kind
         elif kind.counts.purpose == "routine":
@@ -252,7 +263,7 @@ class WorkTally:
             self.fail_to_connect(attempt.route, now_us, event.result)
         elif event.outcome == "failed":
             self._count_failure(kind, attempt.sent_us, now_us)
-        elif self._faults.is_after(attempt.sent_us):
+        elif self.faults.is_after(attempt.sent_us):
             kind.aftermath.refusals += 1
 
     def _count_error(self, kind: KindState, status: str, text: str) -> None:
@@ -264,13 +275,11 @@ class WorkTally:
 
     def _count_failure(self, kind: KindState, sent_us: Micros, now_us: Micros) -> None:
         kind.failed_us = now_us
-        if self._faults.is_calm_since(sent_us):
-            kind.failures_in_a_row += 1
-        if not self._faults.has_begun:
+        if not self.faults.has_begun:
             kind.failures_before += 1
-        elif self._faults.is_after(sent_us):
+        elif self.faults.is_after(sent_us):
             kind.aftermath.failures += 1
-            if kind.counts.after and not self._faults.is_recent(sent_us):
+            if kind.counts.after and not self.faults.is_recent(sent_us):
                 kind.counts.relapses += 1
 
     # ---- results ----------------------------------------------------------------------------------------------------
@@ -291,9 +300,14 @@ class WorkTally:
         return Work(
             kinds=tuple(kind.copy_counts() for kind in kinds),
             strikes=tuple(dict.fromkeys(strikes)),
-            stalled=list_stalled(kinds, standbys, now_us) if self._faults.has_begun else (),
-            failing=list_failing(kinds, standbys),
-            activities=self._activities.summarize(waiting, now_us),
-            has_faults=self._faults.has_begun,
+            stalled=list_stalled(kinds, standbys, now_us) if self.faults.has_begun else (),
+            activities=self._activities.summarize(waiting, self._new_work, now_us),
+            has_faults=self.faults.has_begun,
             has_met_fault=any(kind.has_met_fault for kind in working),
         )
+
+
+def _name_answer(event: RequestEvent) -> str:
+    if not (event.http_status or event.is_error):
+        return SUCCESS
+    return f"{event.status} {event.detail}".rstrip()

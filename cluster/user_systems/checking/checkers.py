@@ -200,6 +200,7 @@ class UserNodeCheckers(Checkers):
         """Store the status of one of the server file's own checks, which the router runs and publishes."""
         if isinstance(event, CheckStatusChanged) and event.check_name in self._kind.checks:
             self._statuses[event.check_name] = (event.state, event.evidence, event.checked_count)
+            self.application.record_check(event)
 
     def _report_overlap(self, overlap: Overlap) -> None:
         kind = ProblemKind.TWO_LEADERS if overlap.term else ProblemKind.WARNING

@@ -1,4 +1,4 @@
-"""Decodes HTTP/1.0 and HTTP/1.1. The only header that it shows is the idempotency key, so it shows no credentials."""
+"""Decodes HTTP/1.0 and HTTP/1.1. Of the headers, it shows only the idempotency key and the path of a redirect."""
 
 import re
 import zlib
@@ -7,16 +7,19 @@ from itertools import pairwise
 from typing import Final
 
 from cluster.server_file.passwords import MASK
+from cluster.user_systems.decoding.http_flags import describe_flags
 from cluster.user_systems.decoding.http_operations import name_operations
 from cluster.user_systems.decoding.model import Description, Outcome, Reporter, Request, add_operation, check_backlog
 from cluster.user_systems.decoding.stream import KEPT_BYTES_MAX, Reading, Stream
 from cluster.user_systems.decoding.values import format_value, is_secret_name, is_whole, remove_ids
 
 REQUEST_LINE: Final = re.compile(rb"([A-Z-]{3,20}) (\S+) HTTP/1\.[01]\r?$")
+REDIRECTS: Final = (301, 302, 303, 307, 308)  # 304 only says that the caller's copy is current
+_ORIGIN = re.compile(rb"^(?:\w+:)?//[^/?#]*")  # its port differs between runs, and it can hold a password
 _STATUS_LINE = re.compile(rb"HTTP/1\.[01] (\d{3})\b(.*)")
 _KEPT_HEADERS = (
     *(b"content-encoding", b"content-length", b"content-type", b"transfer-encoding"),
-    *(b"idempotency-key", b"x-idempotency-key"),
+    *(b"idempotency-key", b"x-idempotency-key", b"location"),
 )
 # In HTML, XML and multipart, secrets are not found.
 _SHOWN_TYPE = re.compile(rb"(?i)json|urlencoded|text/plain|msgpack|octet-stream|^$")
@@ -108,7 +111,8 @@ class HttpDecoder:
             result = f"{status} {shown}"
             if outcome == "ok" and (status == 204 or _is_empty(body, headers)):
                 outcome = "empty"
-            self._reporter.end_response(request, result, str(status), outcome, http_status=status)
+            detail = _describe_answer(status, headers, body)
+            self._reporter.end_response(request, result, str(status), outcome, http_status=status, detail=detail)
             if is_tunnel:
                 return
 
@@ -117,6 +121,13 @@ def _classify_status(status: int) -> Outcome:
     if status >= 500:
         return "failed"
     return "refused" if status >= 400 else "ok"
+
+
+def _describe_answer(status: int, headers: _Headers, body: bytes) -> str:
+    if status in REDIRECTS and b"location" in headers:
+        path = _ORIGIN.sub(b"", headers[b"location"]).partition(b"?")[0].partition(b"#")[0]
+        return f"to {remove_ids(_format_url(path or b'/'))}"
+    return describe_flags(body) if status < 300 else ""
 
 
 def _is_empty(body: bytes, headers: _Headers) -> bool:

@@ -90,7 +90,10 @@ class Settlement(NamedTuple):
 
 
 class RequestEvent(Struct, frozen=True):
-    """`status` is the `result` without values. `outcome` is None while it is unknown."""
+    """`status` is the `result` without values. `outcome` is None while it is unknown.
+
+    `detail` tells HTTP responses with one status apart, as in `to /login` or `with ok=false`.
+    """
 
     kind: Literal["sent", "responding", "answered"]
     request: Request
@@ -100,6 +103,7 @@ class RequestEvent(Struct, frozen=True):
     is_whole: bool = False  # the result
     transaction: int | None = None  # once it is answered: the number of its transaction's first request
     http_status: int = 0
+    detail: str = ""
 
     @property
     def is_error(self) -> bool:
@@ -177,12 +181,15 @@ class Reporter:
         transaction: int | None = None,
         *,
         http_status: int = 0,
+        detail: str = "",
     ) -> None:
         """Report the end of a response that has begun."""
         status = self._clean(status)
         shown = self._clean(result) if self._keeps_values else status
         is_result_whole = is_whole(result) and _has_kept_all(shown, result)
-        event = RequestEvent("answered", request, shown, status, outcome, is_result_whole, transaction, http_status)
+        event = RequestEvent(
+            "answered", request, shown, status, outcome, is_result_whole, transaction, http_status, self._clean(detail)
+        )
         self.events.append(event)
 
     def _sanitize(self, text: str) -> str:

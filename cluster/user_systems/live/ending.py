@@ -2,14 +2,17 @@
 
 import signal
 
+from cluster.check.violation import VIOLATED
 from cluster.clock.monotonic import now_us
 from cluster.commands.verbs.user_nodes import Finish
+from cluster.core.types import NodeId
 from cluster.lab.supervisor.event_hub import EventHub
 from cluster.lab.supervisor.fleet import Fleet
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.view import ClusterView
-from cluster.user_systems.application.ending import Runtime, Wait
+from cluster.user_systems.application.restarts import RESTART_REASON
+from cluster.user_systems.application.runtime import Runtime, Wait
 from cluster.user_systems.checking.checkers import UserNodeCheckers
 from cluster.user_systems.live.exits import ExitHandler
 from cluster.user_systems.live.launcher import UserNodeLauncher
@@ -58,6 +61,9 @@ class RunEnding:
             await self._event_hub.wait_until(self._have_nodes_recovered, self._ready_timeout_us)
         response = await self._router.request(lambda number: control.RunCommand(number, Finish().canonical()))
         if response.is_ok:
+            is_violated = any(check.state == VIOLATED for check in self._event_hub.view.checks.values())
+            for wait in self._checkers.application.ending.list_last_steps(is_violated=is_violated):
+                await self._perform(wait)
             notes = [*response.text.splitlines(), *self._exits.list_notes(), *self._describe_omissions()]
             await self._checkers.finish([*notes, *self._target.notes])
             if self._phases.current == traffic.PHASE_FINISHING:
@@ -70,7 +76,8 @@ class RunEnding:
             is_running=self._fleet.has_process,
             stays_down=lambda node: not self._fleet.should_run(node) and node not in self._exits.restarting,
             stop_drivers=self._stop_drivers,
-            read_work=lambda: self._checkers.application.work,
+            restart=self._restart,
+            read_work=lambda: self._checkers.application.latest_work,
             report=self._checkers.report_problem,
         )
         for wait in self._checkers.application.ending.list_steps(runtime):
@@ -81,6 +88,10 @@ class RunEnding:
         if reason != self._event_hub.view.traffic.awaited and not self._phases.is_aborted:
             self._event_hub.emit(traffic.PhaseChanged(now_us(), traffic.PHASE_FINISHING, reason))
         await self._event_hub.wait_until(lambda _: wait.until(), wait.timeout_us)
+
+    def _restart(self, node: NodeId) -> None:
+        self._fleet.set_running(node, False, RESTART_REASON)
+        self._launcher.start_node(node, RESTART_REASON)
 
     def _stop_drivers(self) -> None:
         self._launcher.held_down.update(self._target.drivers)

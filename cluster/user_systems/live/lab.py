@@ -330,6 +330,8 @@ class UserNodeLab(Lab):
                 self.checkers.add_history(HistoryBatch(tuple(lines), tuple(latencies_us)), now_us())
             case control.Telemetry(event=traffic.StdinWritten() as event):
                 self._record_event(event)
+            case control.Telemetry(event=traffic.PhaseChanged()) if self._phases.is_aborted:
+                pass  # it only says which check the run is waiting for
             case control.Telemetry(event=event):
                 self.event_hub.emit(event)
                 if isinstance(event, e.NodeReady):

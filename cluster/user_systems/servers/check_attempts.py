@@ -26,6 +26,10 @@ _RECENT_MAX_S = 10.0
 _COUNTDOWN_VALUES_MIN = 3  # two falling numbers could be two IDs
 # allow(prose): Python's traceback
 _SYNTAX_ERROR = re.compile(r'\s+File ".+", line \d+$')  # Python reports it without the usual first line
+# As in `x.py:3: DeprecationWarning: …`, `NOTICE:  …`, `mysql: [Warning] …` and `WARN something`.
+_WARNING = re.compile(r"(?i:warning|\bwarn|\bnotice)[]:]|^\W*WARN(?:ING)?\b")
+# allow(prose): the lines that Python, PostgreSQL and Node.js add to a warning
+_WARNING_DETAIL = re.compile(r"\s|DETAIL:|HINT:|\(Use `node --trace-")
 _NUMBER = re.compile(r"\b[0-9]{1,15}\b")  # a longer one is no count
 
 
@@ -55,12 +59,24 @@ async def attempt_check(check: Check, timeout_s: float) -> Attempt:
         return Attempt(UNKNOWN, f"cannot execute {program}: {error.strerror}")
     stdout = build_excerpt(result.stdout, check.masked)
     stderr = build_excerpt(result.stderr, check.masked)
-    output = CheckOutput(stdout, stderr, result.status, check.within_us)
+    if not result.status and not stdout.head and _has_only_warnings(result.stderr):
+        return Attempt(OK)
+    output = CheckOutput(stdout, stderr, result.status)
     text = output.findings.summarize()
     if status := result.status:
         ending = f"exited with {status}" if status > 0 else f"was killed by signal {-status}"
         text = f"{text} ({program} {ending})" if text else f"{program} {ending}"
     return Attempt(VIOLATED, text, output) if text else Attempt(OK)
+
+
+def _has_only_warnings(stderr: bytes) -> bool:
+    """Any other line fails a check, because a pipeline such as `cat MISSING | sort` also exits with 0."""
+    is_in_warning = False
+    for line in filter(str.strip, stderr.decode(errors="replace").splitlines()):
+        is_in_warning = bool(_WARNING.search(line) or (is_in_warning and _WARNING_DETAIL.match(line)))
+        if not is_in_warning:
+            return False
+    return True
 
 
 def build_excerpt(data: bytes, passwords: Sequence[str]) -> Excerpt:

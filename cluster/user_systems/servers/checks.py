@@ -1,21 +1,25 @@
 """`ApplicationChecks`: runs the `[check.NAME]` commands of a server file, in real and in virtual time.
 
 A check runs once before the drivers start, where a failure is an error in the file, and again after the faults have
-ended and the drivers have stopped. Only that last run can give a verdict.
+ended and the drivers have stopped. Only that last run can give a verdict. Work can be late without being lost, so a
+check that fails then is repeated: for its `within`, or else for the rest of the time to recover.
 """
 
 import asyncio
+import math
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial
 
 from msgspec.structs import replace
 
-from cluster.check.violation import OK
+from cluster.check.violation import OK, VIOLATED
 from cluster.commands.targets import CLIENT
-from cluster.core.types import SECOND
+from cluster.core.types import SECOND, Micros
 from cluster.server_file.model import Check
+from cluster.telemetry.event_types.traffic import PHASE_FINISHING, PhaseChanged
 from cluster.telemetry.events import CheckStatusChanged
+from cluster.user_systems.application.recovery import WAIT_MAX_US, choose_time_to_recover_us
 from cluster.user_systems.application.work import WorkTally
 from cluster.user_systems.protocol.control import ProblemKind, RouterSpec
 from cluster.user_systems.protocol.outbox import Outbox
@@ -28,10 +32,11 @@ _DRAIN_S = 1.0  # for the servers to finish the drivers' last requests
 # Each attempt starts a process, which costs the simulator far more than waiting does, so the interval doubles.
 _FIRST_RETRY_S = 0.5
 _RETRY_MAX_S = 10.0
+_RETRY_SHARE = 0.25  # of a wait that the user has not asked for, since most such checks never pass
 
 
 class ApplicationChecks:
-    """`list_links` returns the traffic counters so far. `tally` counts only between the two runs of the checks."""
+    """`list_links` returns the traffic counters so far. `tally` counts nothing before the work, or during a check."""
 
     def __init__(
         self,
@@ -65,7 +70,7 @@ class ApplicationChecks:
     async def run_first(self) -> None:
         """Report the first check that fails as an error in the file."""
         for check in self._spec.checks:
-            attempt = await self._run_until_true(check) if check.runs_first else Attempt(OK)
+            attempt = await self._run_until_true(check, check.within_us) if check.runs_first else Attempt(OK)
             if attempt.state != OK:
                 evidence = attempt.describe_error()
                 text = (
@@ -86,34 +91,87 @@ class ApplicationChecks:
         self._warn_of_unused_servers()
         began_s = {}
         # The checks that wait come first, so that the others also see what the application does while it catches up.
-        for check in sorted(self._spec.checks, key=lambda each: not each.within_us):
+        for check in (each for each in self._spec.checks if each.within_us):
             began_s[check.name] = asyncio.get_running_loop().time()
-            state, evidence, output = await self._run_until_true(check)
-            self._clock.update()
-            at_us = self._clock.machine_us
-            self._outbox.emit(CheckStatusChanged(at_us, check.name, state, evidence, checked_count=1, output=output))
+            self._publish(check, await self._run_until_true(check, check.within_us))
+        others = [each for each in self._spec.checks if not each.within_us]
+        began_s |= dict.fromkeys((check.name for check in others), asyncio.get_running_loop().time())
+        await self._run_others(others)
         if overtime := OVERTIME.get():
             [check] = [each for each in self._spec.checks if each.name == overtime.check]
             await overtime.run(partial(self._run, check), began_s[check.name])
+        self._tally.is_counting = True  # a silent worker may yet be restarted
 
-    async def _run_until_true(self, check: Check) -> Attempt:
+    async def _run_others(self, checks: Sequence[Check]) -> None:
+        """Run the checks that have no `within`, or one of 0 s."""
         now_s = asyncio.get_running_loop().time
         began_s = now_s()
-        deadline_s = began_s + check.within_us / SECOND
+        patience_us = self._choose_patience_us()
+        passed: list[Check] = []
+        stale: list[Check] = []  # those that passed before a wait, during which a retry can have done harm
+        for check in checks:
+            attempt = await self._run(check)
+            wait_us = 0 if check.has_within else patience_us - round((now_s() - began_s) * SECOND)
+            if attempt.state == VIOLATED and wait_us > 0:
+                attempt = await self._await_late_work(check, attempt, wait_us)
+                stale = list(passed)
+            if attempt.state == OK:
+                passed.append(check)
+            self._publish(check, attempt)
+        for check in stale:
+            if (attempt := await self._run(check)).state != OK:
+                self._publish(check, attempt)
+
+    def _choose_patience_us(self) -> Micros:
+        """Return what is left of the time to recover."""
+        options = self._spec.options
+        if not options.observes_recovery:
+            return 0
+        faults = self._tally.faults
+        self._clock.update()
+        waited_us = self._clock.machine_us - faults.healed_us if faults.has_begun else 0
+        return min(choose_time_to_recover_us(options, faults.longest_us), WAIT_MAX_US) - waited_us
+
+    async def _await_late_work(self, check: Check, failure: Attempt, wait_us: Micros) -> Attempt:
+        reason = f"waiting up to {wait_us / SECOND:.0f} s for the check {check.name} to pass"
+        self._clock.update()
+        began_us = self._clock.machine_us
+        self._outbox.emit(PhaseChanged(began_us, PHASE_FINISHING, f'{reason} (within = "0s" would fail it at once)'))
+        attempt = await self._run_until_true(check, wait_us, failure)
+        self._clock.update()
+        self._outbox.emit(PhaseChanged(self._clock.machine_us, PHASE_FINISHING))
+        if attempt.state != OK:
+            return attempt
+        delay_s = math.ceil((self._clock.machine_us - began_us) / SECOND)
+        return Attempt(OK, f"it failed at first, and passed {delay_s} s later")
+
+    def _publish(self, check: Check, attempt: Attempt) -> None:
+        self._clock.update()
+        state, evidence, output = attempt
+        at_us = self._clock.machine_us
+        self._outbox.emit(CheckStatusChanged(at_us, check.name, state, evidence, checked_count=1, output=output))
+
+    async def _run_until_true(self, check: Check, wait_us: Micros, first: Attempt | None = None) -> Attempt:
+        now_s = asyncio.get_running_loop().time
+        began_s = now_s()
+        deadline_s = began_s + wait_us / SECOND
         interval_s = _FIRST_RETRY_S
+        interval_max_s = _RETRY_MAX_S if check.has_within else max(_RETRY_MAX_S, _RETRY_SHARE * wait_us / SECOND)
         history = []
         while True:
             is_last = now_s() >= deadline_s
-            attempt = await self._run(check)
+            attempt = first or await self._run(check)
+            first = None
             if attempt.output:
                 history.append((now_s() - began_s, attempt.output))
             if attempt.state == OK or is_last:
                 break
             await asyncio.sleep(max(0, min(interval_s, deadline_s - now_s())))
-            interval_s = min(2 * interval_s, _RETRY_MAX_S)
+            interval_s = min(2 * interval_s, interval_max_s)
         if attempt.output is None:
             return attempt
-        return attempt._replace(output=replace(attempt.output, decline=find_decline(history)))
+        output = replace(attempt.output, within_us=wait_us, has_within=check.has_within, decline=find_decline(history))
+        return attempt._replace(output=output)
 
     async def _run(self, check: Check) -> Attempt:
         return await attempt_check(check, self._spec.options.init_timeout_us / SECOND)

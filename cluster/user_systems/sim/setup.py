@@ -231,6 +231,21 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         return [f"workload={self.options.workload or 'none'}", *map("=".join, self.params.items())]
 
 
+def remove_faults(setup: ProgramSetup, duration_us: Micros) -> ProgramSetup:
+    """Return the setup of a control run: the same seed, without any fault or script."""
+    return replace(
+        setup.with_holds(()),
+        options=replace(setup.options, is_cell=False, baseline=None),
+        duration_us=duration_us,
+        duration_max_us=0,
+        faults=(),
+        script=(),
+        strike_kinds=(),
+        point_kinds=(),
+        trigger_kinds=(),
+    )
+
+
 def parse_commands(
     text: str, name: str, nodes: tuple[NodeId, ...], workload: str, servers: ServerFile | None = None
 ) -> list[ScriptLine]:

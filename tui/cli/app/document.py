@@ -23,7 +23,7 @@ def build_document(table: Table, page: str, *, is_real_time: bool) -> dict[str, 
         "cells": [_document_cell(table, cell) for cell in table.cells],
         "failures": [_document_failure(failure) for failure in table.failures],
         "not_tried": wording.list_untried(table) if plan else list(map(explain_unseen, table.unseen)),
-        "notes": [*wording.list_silences(table), *table.remarks],
+        "notes": wording.list_notes(table),
         "page": page,
     }
 

@@ -19,7 +19,6 @@ PASSED: Final = "✓"
 FAILED: Final = "✖"
 UNKNOWN: Final = "?"
 WAITING: Final = "·"
-REMARK: Final = "*"
 
 _ROUTE_CELLS_MAX: Final = 24
 _LABEL_CELLS_MIN: Final = 12
@@ -68,7 +67,7 @@ def choose_mark(table: Table, cells: Sequence[Cell]) -> str:
         return UNKNOWN
     if len(results) < len(cells):
         return WAITING
-    return PASSED + REMARK if any(result.exited or result.dropped for result in results) else PASSED
+    return PASSED
 
 
 def list_headings(table: Table) -> list[tuple[str, str]]:

@@ -14,7 +14,7 @@ from cluster.user_systems.targets import kind_of
 from tui.browser.run_page.page import escape_text, render_document
 from tui.cli.app import wording
 from tui.cli.app.commands import Commands
-from tui.cli.app.grid import FAILED, PASSED, REMARK, UNKNOWN, WAITING, list_grid_rows, list_headings
+from tui.cli.app.grid import FAILED, PASSED, UNKNOWN, WAITING, list_grid_rows, list_headings
 from tui.cli.app.unseen import describe_unseen
 
 _MARK_STYLES: Final = {PASSED: "leader", FAILED: "fail", UNKNOWN: "fault", WAITING: "faint"}
@@ -54,7 +54,7 @@ class _TablePage:
             yield from self._render_unknown()
             yield self._render_list("Not tried", wording.list_untried(table))
         notes = [f"{cell.describe()}: {note}" for cell, result in table.results.items() for note in result.notes]
-        yield self._render_list("Notes", [*table.remarks, *notes])
+        yield self._render_list("Notes", [*wording.list_notes(table), *notes])
         yield f"<h2>Command</h2><pre>{self.escape(self._commands.format_table())}</pre>"
 
     def _render_grid(self) -> Iterator[str]:
@@ -72,8 +72,6 @@ class _TablePage:
             yield f"<tr><td>{self.escape(row.route)}</td><td>{name}</td>{marks}</tr>"
         yield "</table></div>"
         legend = f"{PASSED} passes, {FAILED} breaks a check, {UNKNOWN} has no result, and {WAITING} did not run."
-        if remarks := wording.list_remarks_on_passes(self._table):
-            legend += f" With {REMARK}, {'; or '.join(remarks)}."
         if any(len(cell.row.shapes) > 1 for cell in self._table.cells):
             legend += f" {wording.STATEMENTS_LEGEND}"
         yield f'<p class="summary">{self.escape(legend)}</p>'

@@ -13,7 +13,7 @@ from cluster.user_systems.app_cells.story import CellStory
 from cluster.user_systems.app_cells.table import Failure, Table
 from tui.cli.app import wording
 from tui.cli.app.commands import Commands
-from tui.cli.app.grid import FAILED, PASSED, REMARK, UNKNOWN, WAITING, format_grid
+from tui.cli.app.grid import FAILED, PASSED, UNKNOWN, WAITING, format_grid
 from tui.cli.app.unseen import describe_unseen
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.report_style import ReportStyle
@@ -172,11 +172,7 @@ class _Report:
 
     def list_remarks(self, *, has_details: bool) -> Iterator[Row]:
         table = self._table
-        for remark in wording.list_remarks_on_passes(table):
-            yield PASSED + REMARK, remark
-        if advice := wording.advise_on_changes(table):
-            yield "hint", advice
-        for remark in table.remarks:
+        for remark in wording.list_notes(table):
             yield "note", remark
         for cell, result in table.results.items() if has_details else ():
             for note in result.notes:

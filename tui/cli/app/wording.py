@@ -3,7 +3,6 @@
 from collections import defaultdict
 from typing import Final
 
-from cluster.core.types import SECOND
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.verdict import ExitCode, RunVerdict
 from cluster.text.phrases import format_count, join_words
@@ -29,11 +28,10 @@ def describe_baseline(table: Table) -> str:
     requests = format_count(table.plan.request_count, "request")
     kinds = format_count(table.plan.kind_count, "kind")
     checks = table.file.checks
-    silences = "".join(f" But {text}." for text in list_silences(table))
     if not checks:
-        return f"Without faults: {requests} of {kinds}. The file has no check.{silences}"
+        return f"Without faults: {requests} of {kinds}. The file has no check."
     result = "the check passes" if len(checks) == 1 else f"all {len(checks)} checks pass"
-    return f"Without faults: {requests} of {kinds}, and {result}.{silences}"
+    return f"Without faults: {requests} of {kinds}, and {result}."
 
 
 def describe_failure(failure: Failure) -> str:
@@ -52,31 +50,11 @@ def group_unknown(table: Table) -> dict[str, list[Cell]]:
     return cells
 
 
-def list_remarks_on_passes(table: Table) -> list[str]:
-    """Say what has happened in the cells that have passed with a remark."""
+def list_notes(table: Table) -> list[str]:
     results = [table.results[cell] for cell in table.list_cells("pass")]
-    remarks = []
-    if drivers := list(dict.fromkeys(name for result in results for name in result.exited)):
-        remarks.append(f"the fault made {join_words(drivers, 'or')} exit, and it was restarted")
-    if kinds := list(dict.fromkeys(kind for result in results for kind in result.dropped)):
-        others = f" (and {format_count(len(kinds) - 1, 'other kind')})" if kinds[1:] else ""
-        remarks.append(f"{kinds[0]}{others} stopped for the rest of the run; unless it is optional, that is a bug")
-    return remarks
-
-
-def advise_on_changes(table: Table) -> str:
-    if not any(result.is_changed for result in table.results.values()):
-        return ""
-    return "to turn a ? into a failure with a story and a repro, add a check that misses the work that was not done"
-
-
-def list_silences(table: Table) -> list[str]:
-    """Point out the workers that the baseline itself has seen stop. A cell cannot expect more of them."""
-    texts = []
-    for worker, silent_us in table.silences:
-        silence = f"{worker} fell silent for the last {silent_us // SECOND} s of the run without faults"
-        texts.append(f"{silence}; unless its work was done, it is broken")
-    return texts
+    drivers = list(dict.fromkeys(name for result in results for name in result.exited))
+    restarts = [f"a fault made {join_words(drivers, 'or')} exit, and it was restarted"] if drivers else []
+    return [*restarts, *table.remarks]
 
 
 def list_omissions(table: Table) -> list[str]:

@@ -240,7 +240,7 @@ class SweepRepros:
     def _test_lateness(self, group: FailureGroup) -> None:
         """Add to the diagnosis whether a check with `within` would have passed later."""
         output = group.finding.output
-        if not (output and output.within_us and group.diagnosis and group.is_repro_current):
+        if not (output and output.may_be_late and group.diagnosis and group.is_repro_current):
             return
         self._totals.begin(f"continuing seed {group.smallest.setup.seed}")
         launcher = self._program.launcher

@@ -1,10 +1,11 @@
 """`ServerRun`: one run of a server file."""
 
 from collections import Counter
-from collections.abc import Sequence
-from contextlib import closing
+from collections.abc import Iterable, Sequence
+from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from msgspec.structs import replace
@@ -13,11 +14,13 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.scripts.schedule import executed_command
 from cluster.server_file.model import ServerFile
+from cluster.telemetry.applications.activity import Baseline
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.events import Event, FaultBegan
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.user_systems.application.aims import Aims
-from cluster.user_systems.application.ending import Runtime
+from cluster.user_systems.application.restarts import RESTART_REASON
+from cluster.user_systems.application.runtime import Runtime, Wait
 from cluster.user_systems.programs.target import action_process_name
 from cluster.user_systems.protocol import control
 from cluster.user_systems.servers.actions import ActionLab
@@ -43,7 +46,7 @@ from cluster.user_systems.sim.servers.verdicts.explanations import add_vacuity_h
 from cluster.user_systems.sim.servers.verdicts.final_checks import FinalChecks
 from cluster.user_systems.sim.servers.verdicts.obstacles import Obstacles
 from cluster.user_systems.sim.servers.verdicts.recovery import RecoveryProbe
-from cluster.user_systems.sim.setup import parse_lines
+from cluster.user_systems.sim.setup import parse_lines, remove_faults
 from cluster.user_systems.targets import NO_ROLE_PROBE
 
 # For each server and second, on average. Two servers that respond to each other without a pause take 5,000.
@@ -212,19 +215,38 @@ class ServerRun(Run):
             super()._await_recovery()
 
     def _end_application(self) -> None:
-        runtime = Runtime(
+        ending = self._checkers.application.ending
+        self._perform(ending.list_steps(self._build_runtime(), is_old_repro=not self._setup.follows_requests))
+
+    def _build_runtime(self) -> Runtime:
+        return Runtime(
             now_us=lambda: self.clock.lab_us,
             are_ready=lambda: self._nodes.are_ready,
             is_running=self._nodes.is_running,
             stays_down=self._nodes.stays_down,
             stop_drivers=self._nodes.stop_drivers,
+            restart=self._restart,
             read_work=lambda: self._engine.tally.summarize(self.clock.lab_us),
             report=self._handle_problem,
+            run_control=self._run_control,
         )
-        for wait in self._checkers.application.ending.list_steps(
-            runtime, is_old_repro=not self._setup.follows_requests
-        ):
+
+    def _perform(self, steps: Iterable[Wait]) -> None:
+        for wait in steps:
             self._run_until(wait.until, self.clock.lab_us + wait.timeout_us)
+
+    def _restart(self, node: NodeId) -> None:
+        self._nodes.hold_down(node, RESTART_REASON)
+        self._nodes.release(node)
+
+    def _run_control(self) -> Baseline | None:
+        """This run's programs wait for their next turn meanwhile, so they notice nothing."""
+        launcher = self._launcher._replace(debugger=None, turns_before_hang=None, cutoff=None, log_setup_step=None)
+        control = _ControlRun(launcher, remove_faults(self._setup, self._elapsed_us), None, None, None)
+        directory = TemporaryDirectory(prefix="faultline-sim-", dir=self._engine.sandbox.root.parent)
+        with directory as data_dir, closing(control.trace), suppress(EnvironmentFailed, UsageError):
+            control.run(Path(data_dir))
+        return control.baseline
 
     def _run_final_reads(self) -> None:
         self._final_checks.read_all_data()
@@ -235,6 +257,7 @@ class ServerRun(Run):
             self._notes["unwritable"] = note
         self._check_stated_roles()
         super()._run_final_reads()
+        self._perform(self._checkers.application.ending.list_last_steps(is_violated=bool(self._violated_us)))
 
     def _check_stated_roles(self) -> None:
         setup = self._setup
@@ -354,3 +377,15 @@ class ServerRun(Run):
         return add_vacuity_hint(
             outcome, self._checkers, self._engine, self._roles, pacer, had_leader=self._leaders.had_leader
         )
+
+
+class _ControlRun(ServerRun):
+    """A run without faults, which only learns the application's habits."""
+
+    baseline: Baseline | None = None
+
+    def _end_application(self) -> None:
+        ending = self._checkers.application.ending
+        self._perform(ending.list_control_steps(self._build_runtime()))
+        self.baseline = ending.control
+        raise RunStopped("a control run needs no checks")

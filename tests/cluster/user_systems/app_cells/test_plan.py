@@ -34,7 +34,7 @@ def test_transaction_is_one_row_and_long_faults_run_last():
         "restart",
     ]
     columns = [cell.column for cell in plan.cells]
-    quick = [*["request lost", "response lost", "crash"] * 2, "crash", "reset", "reset"]
+    quick = [*["request lost", "response lost", "crash"] * 2, "crash", *["reset"] * 4]
     assert columns == [*quick, *["response late", "pause", "pause"] * 2]
     assert (plan.request_count, plan.kind_count, plan.gaps) == (10, 2, ())
 
@@ -69,7 +69,7 @@ NOTE = "INSERT INTO notes VALUES (7)"
     ],
     ids=["read only", "one write", "lock", "several writes", "loop"],
 )
-def test_transaction_is_reset_after_its_first_statement_and_between_its_writes(statements, resets):
+def test_transaction_is_reset_after_begin_and_its_first_statement_and_between_its_writes(statements, resets):
     def run(fault=None):
         traffic = Traffic(fault)
         traffic.transact(*statements)
@@ -79,7 +79,7 @@ def test_transaction_is_reset_after_its_first_statement_and_between_its_writes(s
     for cell in run().plan().cells:
         if cell.column == "reset":
             [(_, struck[cell.describe().split()[-2]])] = run(cell.fault).struck
-    assert struck == resets
+    assert struck == (resets and {"after": "BEGIN", **resets})
 
 
 def test_reads_lose_no_request_and_drivers_are_never_stopped():
@@ -228,7 +228,7 @@ def test_mistyped_pattern_is_an_error_even_if_another_matches():
         trade(Traffic()).plan("respnse lost", "restart")
 
 
-@pytest.mark.parametrize(("pattern", "count"), [("db restart", 1), ("carts … crash after", 1), ("reset inside", 2)])
+@pytest.mark.parametrize(("pattern", "count"), [("db restart", 1), ("carts … crash after", 1), ("reset inside", 4)])
 def test_words_of_the_table_select_cells(pattern, count):
     assert len(trade(Traffic()).plan(pattern).cells) == count
 
@@ -284,7 +284,7 @@ def test_undecoded_traffic_is_a_gap_unless_only_leaves_it_out():
 def test_only_ignores_case_and_spacing(pattern):
     plan = trade(Traffic()).plan(pattern)
     assert [(cell.row.shapes[-1], cell.column) for cell in plan.cells] == [("DELETE FROM carts WHERE id = ?", "crash")]
-    assert plan.omitted_count == 14
+    assert plan.omitted_count == 16
 
 
 def test_server_is_restarted_just_after_it_has_confirmed_a_write():

@@ -71,7 +71,7 @@ def test_transaction_that_continues_on_a_new_connection_has_no_missing_write():
     baseline = Traffic()
     for number in range(5):
         transfer(baseline, number)
-    [cell] = baseline.plan("reset").cells
+    [cell] = baseline.plan("reset after its").cells
     traffic = Traffic(cell.fault)
     for number in range(3):
         transfer(traffic, number)

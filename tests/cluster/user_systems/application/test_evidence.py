@@ -46,9 +46,7 @@ def weigh(conversation, count, **facts):
 )
 def test_routine_successes_cannot_outweigh_failing_work(conversation, error):
     assert weigh(conversation, 20).find_vacuity().reason.endswith(f"failed 20 times: {error}")
-    unchecked = weigh(conversation, 20, has_checks=False)
-    assert unchecked.find_vacuity() is None
-    assert unchecked.list_notes()[0].endswith(error)
+    assert weigh(conversation, 20, has_checks=False).find_vacuity().reason.endswith(error)
 
 
 @pytest.mark.parametrize(
@@ -82,12 +80,24 @@ def test_requests_of_workers_and_of_the_setup_are_not_the_drivers_work():
     assert stage.weigh().find_vacuity().reason == "no request from the drivers succeeded, and at least 10 must"
 
 
-def test_kind_that_never_succeeds_beside_working_ones_gets_a_note():
-    stage = Stage()
+@pytest.mark.parametrize(
+    ("status", "declared", "is_untested"),
+    [
+        (500, {}, True),
+        (401, {}, True),
+        (404, {}, False),
+        (500, {"optional_requests": ("POST /orders",)}, False),
+        (401, {"expected_statuses": ("401",)}, False),
+    ],
+)
+def test_kind_that_only_gets_errors_beside_working_ones_is_untested(status, declared, is_untested):
+    stage = Stage(declared={"api": declared})
     stage.http("GET /orders", 200, count=10)
-    stage.http("POST /orders", 500, count=10)
-    assert stage.weigh().find_vacuity() is None
-    assert stage.weigh().list_notes()[0].endswith("`POST /orders` from user to api failed 10 times: 500 X")
+    stage.http("POST /orders", status, count=10)
+    vacuity = stage.weigh().find_vacuity()
+    expected = f"`POST /orders` from user to api only ever got {status}, so it was not tested"
+    assert (vacuity and vacuity.reason) == (expected if is_untested else None)
+    assert stage.weigh().list_notes()[0].endswith(f"`POST /orders` from user to api failed 10 times: {status} X")
 
 
 def test_kinds_are_bounded_and_every_request_still_counts():

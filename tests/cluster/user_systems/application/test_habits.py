@@ -1,23 +1,34 @@
-"""When a cell has ended like its baseline, and how long it waits to find out."""
+"""When a run has ended as it does without faults, and how long it waits to find out."""
+
+import itertools
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from cluster.user_systems.application.habits import learn_habits, list_silent_workers
-from tests.cluster.user_systems.application.stage import API, STANDBY, WORKER, Stage
+from cluster.user_systems.application.habits import learn_habits
+from tests.cluster.user_systems.application.stage import API, STANDBY, USER, WORKER, Stage
 
 pytestmark = pytest.mark.exhaustive
 
 ORDER = "POST /orders"
 BASELINE_ROUNDS = 24  # of half a second
+JOBS = (f"A{number}" for number in itertools.count(100))
 
 
-def order(stage, status=201):
-    stage.http(ORDER, status)
+def order(stage, status=201, **response):
+    if USER not in stage.down:
+        stage.http(ORDER, status, **response)
 
 
 def poll(stage, status=200, source=WORKER):
     stage.http("POST /take", status, source=source)
+
+
+def do_job(stage):
+    job = next(JOBS)
+    stage.http("POST /take", 200, body=job, source=WORKER)
+    stage.http("POST /charges", 200, sent=job, source=WORKER, target=STANDBY)
 
 
 def work(stage):
@@ -32,55 +43,116 @@ def play(stage, act, rounds):
 
 
 def learn(act, then=None, finished=()):
-    """With `then`, the driver finishes halfway, and that is what the other programs go on to do."""
+    """With `then`, that is what the programs do in the second half."""
     stage = Stage()
-    began_us = stage.now_us
     play(stage, act, BASELINE_ROUNDS // 2)
     play(stage, then or act, BASELINE_ROUNDS // 2)
-    return learn_habits(stage.servers, stage.work, began_us, stage.now_us, finished)
+    return replace(learn_habits(stage.servers, stage.work, stage.now_us, finished), trial_us=12 * SECOND)
 
 
-def strike(act, baseline=None):
-    stage = Stage(baseline=baseline or learn(act), is_cell=True)
-    play(stage, act, 3)
+def strike(act, baseline=None, **options):
+    """Begin a cell of `faultline app`."""
+    return run_until_fault(act, 3, baseline=baseline or learn(act), is_cell=True, **options)
+
+
+def run_until_fault(act, rounds=12, **options):
+    stage = Stage(**options)
+    play(stage, act, rounds)
     stage.fault(for_s=0.5)
     return stage
 
 
-def end(stage, act):
-    """Return the change, and the seconds that the cell has lasted after its fault."""
-    assert stage.end(lambda: act(stage)) == ""
-    return stage.ending.change, round(stage.since_fault_s)
+def end(stage, act, control=None):
+    """Return the violation or the doubt, and the seconds since the fault. `control` acts in the control runs."""
+    stage.control_count = 0
+
+    def run_control():
+        stage.control_count += 1
+        other = Stage()
+        while other.now_us < stage.now_us:
+            play(other, control, 1)
+        return other.end_control(lambda: control(other))
+
+    violation = stage.end(lambda: act(stage), run_control if control else None)
+    return (f"violation: {violation}" if violation else stage.doubt), round(stage.since_fault_s)
 
 
-def test_cell_that_works_as_before_ends_after_half_the_baseline():
-    stage = strike(work)
-    assert end(stage, work) in [("", 6), ("", 7)]
-    assert stage.ending.dropped == ()
+# ---- a run that works as before --------------------------------------------------------------------------------------
 
 
-def test_worker_that_stays_silent_is_a_change():
-    change, waited_s = end(strike(work), order)
-    assert change.startswith("worker is still silent 90 s after the fault")
-    assert waited_s >= 96
+def test_cell_outlasts_its_fault_by_the_length_of_the_baseline():
+    assert end(strike(work), work) in [("", 12), ("", 13)]
 
 
-def test_worker_that_dies_soon_after_it_has_recovered_is_a_change():
-    change, _ = end(strike(work), lambda stage: work(stage) if stage.since_fault_s < 5.5 else order(stage))
-    assert change.startswith("worker is still silent")
+def test_run_without_a_difference_needs_no_wait_and_no_control():
+    stage = run_until_fault(work)
+    assert (end(stage, work, control=work), stage.control_count, stage.ending.notes) == (("", 2), 0, [])
+
+
+def test_many_rare_kinds_need_not_be_seen_at_once():
+    paths = itertools.cycle("abcdefgh")
+
+    def browse(stage):
+        stage.http(f"GET /{next(paths)}", 200)
+
+    stage = run_until_fault(browse, rounds=40)
+    result, waited_s = end(stage, browse, control=browse)
+    assert (result, stage.control_count) == ("", 0)
+    assert waited_s <= 5
+
+
+# ---- workers ---------------------------------------------------------------------------------------------------------
+
+
+def die_until_restarted(stage):
+    order(stage)
+    if WORKER in stage.restarted:
+        do_job(stage)
+
+
+def order_and_charge(stage):
+    order(stage)
+    do_job(stage)
+
+
+@pytest.mark.parametrize("reference", ["baseline", "control run", "none"])
+def test_worker_that_works_again_only_after_a_restart_was_stuck(reference):
+    stage = strike(order_and_charge) if reference == "baseline" else run_until_fault(order_and_charge)
+    result, waited_s = end(stage, die_until_restarted, order_and_charge if reference == "control run" else None)
+    assert result.startswith("violation: worker was stuck")
+    assert waited_s >= 90
+
+
+def test_worker_that_a_restart_does_not_help_is_unexplained():
+    result, _ = end(strike(work), order)
+    assert result.startswith("90 s after the last fault, worker is still silent")
+    assert result.endswith("add `optional = true` to [server.worker]")
+
+
+def test_worker_that_dies_soon_after_it_has_recovered_is_found():
+    result, _ = end(strike(work), lambda stage: work(stage) if stage.since_fault_s < 9 else order(stage))
+    assert "worker is still silent" in result
 
 
 def test_worker_may_back_off_for_a_minute():
-    assert end(strike(work), lambda stage: work(stage) if stage.since_fault_s > 60 else order(stage)) == ("", 61)
+    stage = strike(work)
+    result, waited_s = end(stage, lambda stage: work(stage) if stage.since_fault_s > 60 else order(stage))
+    assert (result, 60 < waited_s < 80) == ("", True)  # it must also be seen at its usual rate
+    assert stage.ending.notes == ["the application worked as before only 60 s after the last fault"]
+    assert not stage.restarted
 
 
-def test_worker_that_only_finds_nothing_while_orders_arrive_is_a_change():
-    change, _ = end(strike(work), lambda stage: (order(stage), poll(stage, 204)))
-    assert change.startswith("worker sends requests 90 s after the fault, but they only fail or find nothing")
+def test_worker_that_only_finds_nothing_while_orders_arrive_is_unexplained():
+    result, _ = end(strike(work), lambda stage: (order(stage), poll(stage, 204)))
+    assert "worker only fails or finds nothing to do" in result
 
 
 def test_worker_of_another_table_may_take_over():
     assert end(strike(work), lambda stage: (order(stage), poll(stage, source=STANDBY)))[0] == ""
+
+
+def test_worker_may_be_optional():
+    assert end(strike(work, declared={"worker": {"is_optional": True}}), order)[0] == ""
 
 
 @pytest.mark.parametrize(("still_polls", "is_changed"), [(True, False), (False, True)])
@@ -88,44 +160,162 @@ def test_worker_must_poll_on_after_the_driver_has_finished(still_polls, is_chang
     stage = strike(work, learn(work, then=lambda stage: poll(stage, 204)))
     play(stage, work, 9)
     stage.exit(0)
-    change, _ = end(stage, lambda stage: still_polls and poll(stage, 204))
-    assert change.startswith("worker is still silent") == is_changed
+    result, _ = end(stage, lambda stage: still_polls and poll(stage, 204))
+    assert ("worker is still silent" in result, bool(result)) == (is_changed, is_changed)
 
 
 def test_timeouts_of_a_standby_do_not_hide_a_worker_that_hangs():
     stage = strike(work, learn(work, then=lambda stage: poll(stage, 204)))
     play(stage, order, 9)
     stage.exit(0)
-    change, _ = end(stage, lambda stage: stage.http("POST /lock", None, after_s=1, source=WORKER))
-    assert change.startswith("worker sends requests")
+    result, _ = end(stage, lambda stage: stage.http("POST /lock", None, after_s=1, source=WORKER))
+    assert "worker only fails" in result
 
 
 @pytest.mark.parametrize(("jobs", "is_changed"), [(BASELINE_ROUNDS, False), (3, True)])
 def test_worker_without_a_driver_may_finish_its_backlog(jobs, is_changed):
-    baseline = Stage()
+    no_driver = {"user": {"is_driver": False}}
+    baseline = Stage(declared=no_driver)
     play(baseline, poll, BASELINE_ROUNDS)
-    servers = [server for server in baseline.servers if not server.is_driver]
-    stage = strike(poll, learn_habits(servers, baseline.work, SECOND, baseline.now_us))
+    stage = strike(poll, learn_habits(baseline.servers, baseline.work, baseline.now_us), declared=no_driver)
     play(stage, poll, jobs)
-    change, _ = end(stage, lambda stage: poll(stage, 204))
-    assert bool(change) == is_changed
+    result, _ = end(stage, lambda stage: poll(stage, 204))
+    assert bool(result) == is_changed
 
 
-@pytest.mark.parametrize(("back_s", "dropped"), [(60, ()), (1_000, ("`GET /cache` from api to standby",))])
-def test_called_program_may_do_without_its_cache(back_s, dropped):
-    def serve(stage):
+def load(stage, rows):
+    """Send six rows after each start, and then stay up."""
+    order(stage)
+    has_restarted = WORKER in stage.restarted
+    stage.loaded = getattr(stage, "loaded", {})
+    count = stage.loaded[has_restarted] = stage.loaded.get(has_restarted, 0) + 1
+    if count <= 6:
+        stage.http("POST /rows", 200, sent=rows(count), source=WORKER)
+
+
+@pytest.mark.parametrize("has_control", [False, True])
+@pytest.mark.parametrize(("rows", "is_doubted"), [(lambda count: f"B{count}00", False), (lambda _: next(JOBS), True)])
+def test_loader_that_stays_up_is_never_stuck(has_control, rows, is_doubted):
+    def act(stage):
+        load(stage, rows)
+
+    result, _ = end(run_until_fault(act), act, act if has_control else None)
+    assert (result.endswith("add `optional = true` to [server.worker]"), bool(result)) == (is_doubted, is_doubted)
+
+
+def test_worker_that_dies_without_any_fault_was_stuck_too():
+    def act(stage):
+        (order_and_charge if stage.now_us < 4 * SECOND else die_until_restarted)(stage)
+
+    stage = Stage()
+    play(stage, act, BASELINE_ROUNDS)
+    assert end(stage, act, control=act)[0].startswith("violation: worker was stuck")
+
+
+@pytest.mark.parametrize(("slow_s", "is_changed"), [(30, False), (1_000, True)])
+def test_worker_must_regain_its_rate(slow_s, is_changed):
+    turns = itertools.cycle((True, False))
+
+    def act(stage):
         order(stage)
-        stage.http("GET /cache", 200, source=API, target=STANDBY)
+        if next(turns) or stage.since_fault_s > slow_s:
+            do_job(stage)
 
-    stage = strike(serve)
-    change, waited_s = end(stage, lambda stage: serve(stage) if stage.since_fault_s > back_s else order(stage))
-    assert (change, stage.ending.dropped, waited_s < 90) == ("", dropped, not dropped)
+    result, _ = end(strike(order_and_charge), act, control=order_and_charge)
+    assert ("still does only about 50% as much work" in result, bool(result)) == (is_changed, is_changed)
 
 
-@pytest.mark.parametrize("status", [302, 409, 500])
-def test_other_status_after_a_brief_recovery_is_a_change(status):
-    change, _ = end(strike(order), lambda stage: order(stage, 201 if stage.since_fault_s < 4 else status))
-    assert change.startswith(f"90 s after the fault, `POST /orders` from user to api still gets {status};")
+# ---- kinds of request that are no longer sent ------------------------------------------------------------------------
+
+
+def serve(stage):
+    order(stage)
+    stage.http("GET /cache", 200, source=API, target=STANDBY)
+
+
+@pytest.mark.parametrize(("back_s", "is_changed"), [(60, False), (1_000, True)])
+def test_request_must_be_sent_again(back_s, is_changed):
+    result, _ = end(strike(serve), lambda stage: serve(stage) if stage.since_fault_s > back_s else order(stage))
+    expected = (
+        "90 s after the last fault, api has not sent `GET /cache` to standby again; "
+        "if the application may do without it, add `optional = true` to [server.standby]"
+    )
+    assert result == (expected if is_changed else "")
+
+
+@pytest.mark.parametrize("declared", [{"is_optional": True}, {"optional_requests": ("GET /cache",)}])
+def test_optional_request_may_stay_away(declared):
+    assert end(strike(serve, declared={"standby": declared}), order) in [("", 12), ("", 13)]
+
+
+def test_request_may_move_to_another_server():
+    assert (
+        end(strike(serve), lambda stage: (order(stage), stage.http("GET /cache", 200, source=API, target=WORKER)))[0]
+        == ""
+    )
+
+
+@pytest.mark.parametrize(("control_until_s", "is_changed"), [(7, False), (1_000, True)])
+def test_control_run_shows_whether_a_request_ends_by_itself(control_until_s, is_changed):
+    def control(stage):
+        (serve if stage.now_us < control_until_s * SECOND else order)(stage)
+
+    stage = run_until_fault(serve)
+    result, waited_s = end(stage, order, control)
+    assert (bool(result), waited_s < 20, stage.control_count) == (is_changed, not is_changed, 1)
+
+
+# ---- answers ---------------------------------------------------------------------------------------------------------
+
+THANKS = {"status": 302, "header": "Location: http://127.0.0.1:8123/thanks/1234?ref=7"}
+ERROR_PAGE = {"status": 302, "header": "Location: /error"}
+GOOD = {"status": 200, "body": '{"ok": true, "error": null, "id": 7}'}
+BAD = {"status": 200, "body": '{"ok": false, "error": "no session"}'}
+
+
+def answer(response):
+    return lambda stage: order(stage, **response)
+
+
+@pytest.mark.parametrize("is_cell", [False, True])
+@pytest.mark.parametrize(
+    ("usual", "later", "ending"),
+    [
+        (GOOD, {"status": 429}, "it gets 429, instead of 200 with ok=true"),
+        (GOOD, {"status": 409}, "it gets 409, instead of 200 with ok=true"),
+        (THANKS, ERROR_PAGE, "it gets 302 to /error, instead of 302 to /thanks/?"),
+    ],
+)
+def test_request_that_succeeds_only_without_faults_is_a_violation(is_cell, usual, later, ending):
+    stage = strike(answer(usual)) if is_cell else run_until_fault(answer(usual))
+    result, _ = end(stage, answer(later), control=answer(usual))
+    assert result.startswith("violation: `POST /orders` from user to api has not succeeded for 90 s")
+    assert result.endswith(ending)
+
+
+def test_error_inside_a_200_is_unexplained():
+    result, _ = end(run_until_fault(answer(GOOD)), answer(BAD), control=answer(GOOD))
+    assert result.endswith('add `expect_status = ["200 with error, ok=false"]` to [server.api]')
+    assert not result.startswith("violation")
+
+
+@pytest.mark.parametrize(
+    ("later", "expected"),
+    [({"status": 409}, ""), (BAD, ""), ({"status": 429}, "429"), (ERROR_PAGE, "302 to /error"), (ERROR_PAGE, "302")],
+)
+def test_answer_that_the_control_also_reaches_is_normal_unless_it_shuts_the_caller_out(later, expected):
+    def control(stage):
+        order(stage, **(GOOD if stage.now_us < 8 * SECOND else later))
+
+    result, _ = end(run_until_fault(answer(GOOD)), answer(later), control)
+    assert ("expect_status" in result, result.startswith("violation")) == (bool(expected), False)
+    declared = {"api": {"expected_statuses": (expected,)}}
+    assert end(run_until_fault(answer(GOOD), declared=declared), answer(later), control)[0] == ""
+
+
+def test_leak_that_shows_late_in_the_trial_is_a_violation():
+    result, _ = end(strike(order), lambda stage: order(stage, 201 if stage.since_fault_s < 9 else 500))
+    assert result == "violation: `POST /orders` from user to api has not succeeded for 90 s: it gets 500"
 
 
 def test_request_that_is_given_up_is_not_said_to_fail_still():
@@ -135,8 +325,7 @@ def test_request_that_is_given_up_is_not_said_to_fail_still():
 
     stage = strike(buy)
     stage.http("GET /price", 302)
-    change, _ = end(stage, order)
-    assert change == "`GET /price` from user to api last got 302, and was not sent again; without faults, it gets 200"
+    assert end(stage, order)[0].startswith("`GET /price` from user to api last got 302, and was not sent again")
 
 
 def test_other_status_that_ends_is_no_change():
@@ -145,9 +334,8 @@ def test_other_status_that_ends_is_no_change():
 
 @pytest.mark.parametrize(("status", "is_changed"), [(404, False), (500, True)])
 def test_usual_status_may_alternate_with_a_refusal_but_not_with_a_failure(status, is_changed):
-    change, _ = end(strike(order), lambda stage: (order(stage), order(stage, status)))
-    assert ("still gets 500 at times" in change) == is_changed
-    assert bool(change) == is_changed
+    result, _ = end(strike(order), lambda stage: (order(stage), order(stage, status)))
+    assert ("still gets 500 at times" in result, bool(result)) == (is_changed, is_changed)
 
 
 def test_failures_that_the_baseline_has_too_are_no_change():
@@ -155,13 +343,15 @@ def test_failures_that_the_baseline_has_too_are_no_change():
         order(stage)
         order(stage, 500)
 
-    stage = strike(be_flaky)
-    assert (end(stage, be_flaky)[0], stage.ending.doubt) == ("", "")
+    assert end(strike(be_flaky), be_flaky)[0] == ""
 
 
-def test_driver_that_falls_silent_late_in_the_trial_is_a_change():
-    change, _ = end(strike(order), lambda stage: stage.since_fault_s < 5.5 and order(stage))
-    assert change.startswith("no request of user succeeds any more")
+# ---- drivers ---------------------------------------------------------------------------------------------------------
+
+
+def test_driver_that_falls_silent_late_in_the_trial_is_unexplained():
+    result, _ = end(strike(order), lambda stage: stage.since_fault_s < 11 and order(stage))
+    assert "user still gets no response, or sends no request" in result
 
 
 def test_redirect_of_the_struck_request_is_no_recovery():
@@ -175,8 +365,8 @@ def test_redirect_of_the_struck_request_is_no_recovery():
 
 
 def test_health_checks_do_not_stand_in_for_a_drivers_work():
-    change, _ = end(strike(order), lambda stage: stage.http("GET /health", 200))
-    assert change.startswith("no request of user succeeds any more")
+    result, _ = end(strike(order), lambda stage: stage.http("GET /health", 200))
+    assert "user still gets no response, or sends no request" in result
 
 
 @pytest.mark.parametrize(
@@ -186,7 +376,7 @@ def test_health_checks_do_not_stand_in_for_a_drivers_work():
         ([500, 201], ""),
         ([500], "user gave up"),
         ([201, 201, 500], "user gave up"),
-        ([302] * 9, "when user ends, `POST /orders` from user to api still gets 302"),
+        ([302] * 9, "user ended before recovery was seen: `POST /orders` from user to api still got 302"),
     ],
 )
 def test_finite_driver_is_judged_without_a_long_wait(statuses, start):
@@ -194,25 +384,14 @@ def test_finite_driver_is_judged_without_a_long_wait(statuses, start):
     for status in statuses:
         order(stage, status)
     stage.exit(0)
-    change, waited_s = end(stage, lambda stage: None)
-    assert (change[: len(start)], bool(change)) == (start, bool(start))
-    assert waited_s <= 7
+    result, waited_s = end(stage, lambda stage: None)
+    assert (result[: len(start)], bool(result)) == (start, bool(start))
+    assert waited_s <= 13
 
 
 @pytest.mark.parametrize(("finished", "is_changed"), [({"user"}, True), ((), False)])
 def test_silent_driver_is_stuck_if_it_exits_without_faults(finished, is_changed):
     stage = strike(order, learn(order, then=lambda stage: None, finished=finished))
     order(stage)
-    change, _ = end(stage, lambda stage: None)
-    assert change.startswith("no request of user succeeds any more") == is_changed
-
-
-@pytest.mark.parametrize(("rounds", "silent"), [(6, [("worker", 9)]), (1, []), (BASELINE_ROUNDS, [])])
-def test_worker_that_stops_in_the_baseline_is_named_and_not_expected(rounds, silent):
-    stage = Stage()
-    play(stage, work, rounds)
-    play(stage, order, BASELINE_ROUNDS - rounds)
-    found = list_silent_workers(stage.servers, stage.work, stage.now_us)
-    assert [(name, silent_us // SECOND) for name, silent_us in found] == silent
-    habits = learn_habits(stage.servers, stage.work, SECOND, stage.now_us).habits
-    assert any(habit.caller == "worker" for habit in habits) == (rounds == BASELINE_ROUNDS)
+    result, _ = end(stage, lambda stage: None)
+    assert ("user still gets no response" in result, bool(result)) == (is_changed, is_changed)

@@ -23,7 +23,7 @@ def work_until_fault(request=ORDER, after_s=0, **fault):
 def test_application_that_works_again_is_not_kept_waiting():
     stage = work_until_fault()
     assert stage.end(lambda: stage.http(ORDER, 200)) == ""
-    assert (round(stage.since_fault_s), stage.ending.notes, stage.ending.doubt) == (2, [], "")
+    assert (round(stage.since_fault_s), stage.ending.notes, stage.doubt) == (2, [], "")
 
 
 @pytest.mark.parametrize(
@@ -147,27 +147,29 @@ def test_lock_may_pass_through_all_requests_that_have_waited_during_the_fault():
     assert stage.end(drive) == ""
 
 
-def test_standby_does_not_qualify_a_pass_without_faults():
+def test_standby_may_time_out_without_faults():
     stage = Stage()
     stage.http("POST /lock", 200)
     for _ in range(12):
         stage.http("POST /lock", None, after_s=2)
         stage.http(ORDER, 200)
-    assert (stage.end(), stage.ending.notes, stage.ending.doubt) == ("", [], "")
+    assert (stage.end(), stage.ending.notes, stage.doubt) == ("", [], "")
 
 
-def test_refusal_is_an_answer_but_qualifies_the_pass():
+def test_lasting_refusal_is_unexplained_without_a_control_run():
     stage = work_until_fault()
     assert stage.end(lambda: stage.http(ORDER, 409)) == ""
-    assert stage.ending.doubt == "`POST /orders` did not succeed again after the faults"
+    assert stage.doubt.startswith("90 s after the last fault, `POST /orders` from user to api still gets 409")
+    assert stage.doubt.endswith("add `expect_status = [409]` to [server.api]")
 
 
 def test_caller_that_gives_up_proves_nothing():
     stage = work_until_fault()
     stage.http(ORDER, 500, count=5)
+    stage.exit(0)
     assert stage.end() == ""
     assert stage.since_fault_s < 10
-    assert stage.ending.notes[0].endswith("(500 X); to test recovery, user must keep trying for 91 s")
+    assert stage.doubt.startswith("user ended before recovery was seen")
 
 
 @pytest.mark.parametrize(("tried_s", "is_dead"), [(50, False), (100, True)])
@@ -178,18 +180,17 @@ def test_long_run_is_judged_by_how_long_the_caller_tried(tried_s, is_dead):
     assert bool(stage.end()) == is_dead
 
 
-def test_kind_that_is_no_longer_sent_gets_a_note():
+def test_driver_may_end_during_a_fault():
     stage = work_until_fault()
-    assert (stage.end(), stage.ending.doubt) == ("", "")
-    assert "no longer sent" in stage.ending.notes[0]
+    stage.exit(0)
+    assert (stage.end(), stage.doubt, round(stage.since_fault_s)) == ("", "", 2)
 
 
-def test_request_without_a_timeout_may_be_a_long_poll():
+def test_request_that_hangs_without_a_timeout_is_unexplained():
     stage = work_until_fault()
     stage.talk(b"POST /orders HTTP/1.1\r\n\r\n")
     assert stage.end() == ""
-    assert "give the caller a timeout" in stage.ending.notes[0]
-    assert stage.ending.doubt
+    assert stage.doubt.endswith("give user a timeout of up to 30 s, so that a hang fails the run")
 
 
 def test_blocking_read_neither_fails_nor_delays_the_run():
@@ -213,7 +214,7 @@ def test_timeouts_of_a_get_are_failures_unless_it_looks_like_a_long_poll(usual_s
 
 
 @pytest.mark.parametrize("sign", ["held", "other requests"])
-def test_long_poll_that_began_with_a_backlog_only_gets_a_note(sign):
+def test_long_poll_that_began_with_a_backlog_may_go_unanswered(sign):
     stage = Stage()
     stage.http("GET /events", 200, count=3)
     if sign == "held":
@@ -225,8 +226,7 @@ def test_long_poll_that_began_with_a_backlog_only_gets_a_note(sign):
         stage.http(ORDER, 200, count=sign == "other requests")
         stage.http("GET /events", None, after_s=5)
 
-    assert stage.end(drive) == ""
-    assert stage.ending.notes[0].endswith("unless that is a long poll, it hangs")
+    assert (stage.end(drive), stage.doubt) == ("", "")
 
 
 @pytest.mark.parametrize(("before", "status"), [(12, 500), (400, 500), (12, 200), (400, 200)])
@@ -245,13 +245,17 @@ def test_names_in_a_path_do_not_hide_an_outage(before, status):
     assert stage.ending.notes == []
 
 
-@pytest.mark.parametrize(("broken_s", "is_doubted"), [(3, False), (20, True)])
-def test_lasting_failures_between_successes_qualify_the_pass(broken_s, is_doubted):
+@pytest.mark.parametrize(("broken_s", "is_doubted"), [(3, False), (40, False), (1_000, True)])
+def test_failures_between_successes_must_end(broken_s, is_doubted):
     stage = work_until_fault()
-    for _ in range(20):
+
+    def drive():
         stage.http(ORDER, 200, after_s=1)
         stage.http(ORDER, 500 if stage.since_fault_s < broken_s else 200)
-    assert (stage.end(), bool(stage.ending.doubt), bool(stage.ending.notes)) == ("", is_doubted, is_doubted)
+
+    for _ in range(20):
+        drive()
+    assert (stage.end(drive), "still gets 500 at times" in stage.doubt) == ("", is_doubted)
 
 
 def test_former_leader_may_fail_what_another_server_handles():
@@ -275,54 +279,37 @@ def test_failed_connection_before_a_successful_one_is_no_failure():
     assert stage.since_fault_s < 10
 
 
-def test_kind_that_failed_before_any_fault_is_not_blamed_on_one():
+@pytest.mark.parametrize("history", ["no fault", "broke before the fault", "recovered briefly"])
+@pytest.mark.parametrize("error", ["500", "no connection", "no response"])
+def test_work_that_fails_for_good_is_an_outage_whenever_it_began(history, error):
     stage = Stage()
-    stage.http(ORDER, 200, count=12)
-    stage.http(ORDER, 503, count=3)
-    stage.fault()
-    assert stage.end(lambda: stage.http(ORDER, 503)) == ""
 
+    def fail():
+        if error == "no connection":
+            stage.connect().fail_to_connect(stage.now_us)
+        else:
+            stage.http(ORDER, 500 if error == "500" else None, after_s=1)
 
-@pytest.mark.parametrize("history", ["no fault", "broke before the fault", "recovered briefly", "same shape elsewhere"])
-def test_work_that_ends_in_failures_qualifies_the_pass(history):
-    stage = Stage()
     stage.http(ORDER, 200, count=12)
-    early_count = 3 if history == "broke before the fault" else 0
-    stage.http(ORDER, 500, count=early_count)
+    for _ in range(0 if history == "recovered briefly" else 3):
+        fail()
     if history != "no fault":
         stage.fault()
     if history == "recovered briefly":
         stage.http(ORDER, 200)
-    if history == "same shape elsewhere":
-        stage.http(ORDER, 200, target=STANDBY)
-    stage.http(ORDER, 500, count=5 - early_count)
-    assert stage.end() == ""
-    assert stage.ending.notes == [
-        "`POST /orders` from user to api worked at first, but its last 5 requests failed (500 X)"
-    ]
-    assert stage.ending.doubt == "the last `POST /orders` requests to api all failed"
+    text = stage.end(fail)
+    assert text.startswith("`POST /orders` from user to api ")
+    assert error in text
 
 
-@pytest.mark.parametrize(
-    ("fail", "is_doubted"),
-    [
-        (lambda stage: stage.connect().fail_to_connect(stage.now_us), True),
-        (lambda stage: stage.http(ORDER, None, after_s=1), True),
-        (lambda stage: stage.http(ORDER, 409), False),
-        (lambda stage: stage.http("GET /events", None, after_s=1), False),
-        (lambda stage: (stage.http(ORDER, 200), stage.http(ORDER, 500, count=4)), False),
-    ],
-)
-def test_only_unbroken_failures_qualify_a_pass_without_faults(fail, is_doubted):
+def test_shop_may_sell_out_without_faults():
     stage = Stage()
-    stage.http("GET /events", 200)
     stage.http(ORDER, 200, count=12)
-    for _ in range(5):
-        fail(stage)
-    assert (stage.end(), bool(stage.ending.doubt), bool(stage.ending.notes)) == ("", is_doubted, is_doubted)
+    assert (stage.end(lambda: stage.http(ORDER, 409)), stage.doubt) == ("", "")
+    assert stage.now_us < 10 * SECOND
 
 
-def test_failures_during_a_fault_do_not_qualify_the_pass_after_a_failover():
+def test_failures_during_a_fault_are_forgotten_after_a_failover():
     stage = Stage()
     stage.http(ORDER, 200, count=12)
     readers = [stage.talk(b"POST /orders HTTP/1.1\r\n\r\n") for _ in range(5)]
@@ -330,7 +317,7 @@ def test_failures_during_a_fault_do_not_qualify_the_pass_after_a_failover():
     for reader in readers:
         reader.fail(stage.now_us)
     assert stage.end(lambda: stage.http(ORDER, 200, target=STANDBY)) == ""
-    assert (stage.ending.notes, stage.ending.doubt) == ([], "")
+    assert (stage.ending.notes, stage.doubt) == ([], "")
 
 
 @pytest.mark.parametrize(
@@ -342,11 +329,11 @@ def test_failures_during_a_fault_do_not_qualify_the_pass_after_a_failover():
         ("crash", (WORKER,), "the exit of worker"),
     ],
 )
-def test_lasting_damage_excuses_an_outage(verb, down, excuse):
+def test_outage_after_lasting_damage_is_only_unexplained(verb, down, excuse):
     stage = work_until_fault(verb=verb)
     stage.down.update(down)
     assert stage.end(lambda: stage.http(ORDER, 500)) == ""
-    assert stage.ending.notes[0].endswith(f"may stay down after {excuse}")
+    assert f"may need an operator after {excuse}" in stage.doubt
 
 
 @pytest.mark.parametrize(("target", "is_dead"), [(USER, False), (STANDBY, True)])
@@ -357,6 +344,29 @@ def test_finished_driver_excuses_an_outage_only_if_it_is_called(target, is_dead)
     stage.down.add(USER)
     stage.fault()
     assert bool(stage.end(lambda: stage.connect(WORKER, target).fail_to_connect(stage.now_us))) == is_dead
+
+
+@pytest.mark.parametrize(
+    "declared", [{"is_optional": True}, {"optional_requests": ("POST /orders",)}, {"expected_statuses": ("503",)}]
+)
+def test_declared_failure_is_not_waited_for(declared):
+    stage = Stage(declared={"api": declared})
+    stage.http(ORDER, 200, count=12)
+    stage.fault()
+
+    def drive():
+        stage.http(ORDER, 503)
+        stage.http("GET /stock", 200, target=STANDBY)
+
+    assert (stage.end(drive), stage.doubt, round(stage.since_fault_s)) == ("", "", 2)
+
+
+@pytest.mark.parametrize(("recovery_s", "is_dead"), [(15, False), (25, True)])
+def test_file_may_set_the_time_to_recover(recovery_s, is_dead):
+    stage = Stage(time_to_recover_us=20 * SECOND, recovery_min_us=600 * SECOND)
+    stage.http(ORDER, 200, count=12)
+    stage.fault()
+    assert bool(stage.end(lambda: stage.http(ORDER, 200 if stage.since_fault_s > recovery_s else 503))) == is_dead
 
 
 def test_waiting_does_not_turn_a_workers_restarts_into_failures():
