@@ -7,6 +7,7 @@ Triggers, rules and views that call functions are invisible here.
 
 import re
 from collections.abc import Sequence
+from itertools import pairwise
 from typing import Final, Literal, NamedTuple
 
 from cluster.telemetry.event_types.requests import RequestAccess
@@ -35,17 +36,24 @@ class Step(NamedTuple):
 
 UNKNOWN_STEP: Final = Step("call", "unknown")
 
-_QUERIES = ("select", "with", "values", "table", "declare", "explain", "copy", "(")
+_QUERIES = ("select", "with", "values", "table", "declare", "copy", "(")
 _READS = ("show", "fetch", "move", "close", "listen", "unlisten", "lock", "prepare", "set", "reset", "discard")
 _SELF_COMMITTING = re.compile(r"vacuum|cluster|reindex|\w+ (?:database|tablespace|system)\b|.*? concurrently\b")
 _MODIFICATION = re.compile(r"(?<!\S)(?<!\. )(?:into|delete from|(?<!for )(?<!key )update) ")
-_COPY_IN = re.compile(r"copy [^(]+?(?:\( [^()]* \) )?from ")
-# A name before a parenthesis, other than an alias with its columns, a type or a table to copy.
-_FUNCTION = re.compile(r"""(?<!\S)(?<!\bas )(?<!: : )(?<!\bcopy )(?<!\bwith )(?<!\brecursive )([\w$]+|"[^"]*") \(""")
+_ANALYZE = ("analyze", "analyse")
+# What follows the name of a common table expression that lists its columns.
+_COMMON_TABLE_COLUMNS = re.compile(
+    r"\( [^()]* \) as (?:not )?(?:materialized )?\( (?:\(|select|with|values|table|insert|update|delete|merge) "
+)
+# A name before a parenthesis. It is `excused` if it is an alias with its columns, a type or a table to copy.
+_FUNCTION = re.compile(
+    r"""(?x) (?<!\S) (?P<excused> (?<=\bas\ ) | (?<=:\ :\ ) | (?<=^copy\ ) )?
+    (?: (?P<schema> [\w$]+ | "[^"]*" ) \ \.\ )? (?P<name> [\w$]+ | "[^"]*" ) \ (?=\()"""
+)
 # Keywords, and the built-in functions that applications and ORMs use most. Any other function may write.
 _HARMLESS = re.compile(
     r"""(?x) select|from|where|and|or|not|in|exists|any|all|some|as|on|using|join|lateral|values|over|filter|group|by
-    |having|limit|offset|union|intersect|except|distinct|case|when|then|else|between|i?like|row|array|cast|copy|explain
+    |having|limit|offset|union|intersect|except|distinct|case|when|then|else|between|i?like|row|array|cast|copy
     |with|materialized|stdout|varying|zone|for|coalesce|nullif|greatest|least|count|sum|min|max|avg|every|bool_(?:and|or)
     |(?:dense_)?rank|row_number|lag|lead|(?:first|last)_value|abs|ceil|floor|round|trunc|mod|power|sqrt|random
     |now|(?:clock|statement|transaction|current)_timestamp|age|extract|date(?:_trunc|_part)?|timezone|make_interval
@@ -94,8 +102,11 @@ def classify_statement(words: list[str]) -> Step:
         return control
     first = words[0]
     text = " ".join(words)
+    if first == "explain":
+        executed = _find_executed_statement(words)
+        return Step(classify_statement(executed).access if executed else "read")
     if first in _QUERIES:
-        return Step(_find_query_access(text))
+        return Step(_find_query_access(words))
     if first in _READS:
         return Step("read")
     if first == "deallocate":
@@ -129,11 +140,60 @@ def _unquote(name: str) -> str:
     return name.strip('"')[:NAME_BYTES_MAX]
 
 
-def _find_query_access(text: str) -> RequestAccess:
-    if text.startswith("explain") and " analy" not in text:
-        return "read"
-    if _MODIFICATION.search(text) or _COPY_IN.match(text):
+def _find_executed_statement(words: list[str]) -> list[str]:
+    """Return the statement that an EXPLAIN runs, or nothing if it only shows a plan."""
+    match words:
+        case [_, "analyze" | "analyse", "verbose", *statement] | [_, "analyze" | "analyse", *statement]:
+            is_run = True
+        case [_, "(", *_] if ")" in words:
+            end = words.index(")")
+            statement = words[end + 1 :]
+            is_run = _has_analyze_option(words[2:end])
+        case _:
+            return []
+    # The server rejects a nested EXPLAIN, and a long chain of them would overflow the stack here.
+    return statement if is_run and statement[:1] != ["explain"] else []
+
+
+def _has_analyze_option(words: list[str]) -> bool:
+    """Return whether the last ANALYZE option may be on. A number or a string, which is a `SLOT` here, may mean on."""
+    is_on = False
+    for option in " ".join(words).replace('"', "").split(","):
+        name, _, value = option.strip().partition(" ")
+        if name in _ANALYZE:
+            is_on = value not in ("false", "off")
+    return is_on
+
+
+def _find_query_access(words: list[str]) -> RequestAccess:
+    text = " ".join(words)
+    direction, target = _find_copy_target(words)
+    if direction == "from" or _MODIFICATION.search(text):
         return "write"
-    if "(" in text and not all(map(_HARMLESS.fullmatch, _FUNCTION.findall(text))):
+    if target in ("program", SLOT):  # no rollback undoes what the server does to a file or a program
+        return "call"
+    if "(" in text and any(map(_may_write, _FUNCTION.finditer(text))):
         return "call"
     return "read"
+
+
+def _find_copy_target(words: list[str]) -> tuple[str, str]:
+    """Return the "from" or "to" of a COPY, and the word after it. Both are "" for another statement."""
+    if words[0] != "copy":
+        return "", ""
+    depth = 0
+    for word, following in pairwise(words):
+        if word == "(":
+            depth += 1
+        elif word == ")":
+            depth -= 1
+        elif word in ("from", "to") and not depth:
+            return word, following
+    return "", ""
+
+
+def _may_write(function: re.Match[str]) -> bool:
+    if function["excused"] is not None or _COMMON_TABLE_COLUMNS.match(function.string, function.end()):
+        return False
+    is_built_in = function["schema"] in (None, "pg_catalog", '"pg_catalog"')
+    return not (is_built_in and _HARMLESS.fullmatch(function["name"]))

@@ -7,7 +7,7 @@ Token = tuple[str, str]  # its kind, which is "" for punctuation, and its text
 SLOT: Final = "\0"  # stands for a value, and cannot occur in a statement
 
 _EXPONENT = r"\d[\d.]*+[eE][-+]\d+ |"
-_PATTERN = rf"""(?xs) (?P<space> (?> \s | --[^\n]* | /\*.*?(?:\*/|\Z) )++ )
+_PATTERN = rf"""(?xs) (?P<space> (?> \s | --[^\n\r]* | /\*.*?(?:\*/|\Z) )++ )
     | (?P<string> [eE]'(?>[^'\\]|\\.|'')*+'? | '(?>[^']|'')*+'? | (?P<tag>\$(?:[^\W\d]\w*+)?\$) .*? (?:(?P=tag)|\Z) )
     | (?P<parameter> \$[0-9]{{1,5}} )
     | (?P<number> (?:(?<=[\s(,=])-)? (?: {_EXPONENT} \d[\w.]* ) )
@@ -16,7 +16,7 @@ _PATTERN = rf"""(?xs) (?P<space> (?> \s | --[^\n]* | /\*.*?(?:\*/|\Z) )++ )
 _TOKEN = re.compile(_PATTERN)
 _TOKEN_OF_OLD_REPROS = re.compile(_PATTERN.replace(_EXPONENT, ""))
 _MAY_DIFFER_IN_OLD_REPROS = re.compile(r"/\*|[\d.][eE][-+]\d")
-_PLAIN_SPACE = re.compile(r"(?>\s|--[^\n]*)++")
+_PLAIN_SPACE = re.compile(r"(?>\s|--[^\n\r]*)++")
 _COMMENT_MARK = re.compile(r"/\*|\*/")
 
 
