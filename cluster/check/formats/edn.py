@@ -2,7 +2,8 @@
 
 nil, booleans, numbers and strings become their Python equivalents. `:a` is a `Keyword`, `#{1}` an `EdnSet` and `#tag x`
 a `Tagged`. Lists and vectors are both tuples, since Clojure considers them equal. A map is a dict keyed by the EDN text
-of each key. Every other atom (symbol, character, ratio) is a `Symbol`.
+of each key. Every other atom (symbol, character, ratio) is a `Symbol`. Characters, exact decimals, `#inst` and `#uuid`
+have several spellings for one value, and are converted to one of them.
 
 Invariants:
 - Parsing raises only `EdnError`, which has a line number. Nesting is limited to `DEPTH_MAX`.
@@ -14,10 +15,11 @@ Invariants:
 import json
 import re
 from collections.abc import Iterator
-from decimal import Decimal, InvalidOperation
+from datetime import UTC, datetime
+from decimal import MIN_EMIN, Decimal, InvalidOperation, localcontext
 from functools import lru_cache
 from typing import Any
-from unicodedata import is_normalized
+from unicodedata import category, is_normalized
 
 import msgspec
 
@@ -71,7 +73,7 @@ _TOKEN = re.compile(
     | (?P<close>[\])}}])
     | (?P<discard>\#_)
     | \#(?P<tag>:?[A-Za-z]{_WORD_CHAR}*)
-    | (?P<atom>\\[^{BLANK}]{_WORD_CHAR}*|\#"[^"\\]*+(?>\\.[^"\\]*+)*+"|{_WORD_CHAR}+)
+    | (?P<atom>\\\S{_WORD_CHAR}*|\#"[^"\\]*+(?>\\.[^"\\]*+)*+"|{_WORD_CHAR}+)
     | (?P<end>\Z)
     )""",
     re.VERBOSE | re.DOTALL,
@@ -96,6 +98,13 @@ _INT = re.compile(r"[+-]?\d+N?")
 _FLOAT = re.compile(r"[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?M?")
 _ESCAPE = re.compile(r"\\(u[0-9a-fA-F]{4}|.)", re.DOTALL)
 _ESCAPES = {"t": "\t", "r": "\r", "n": "\n", "b": "\b", "f": "\f", "\\": "\\", '"': '"'}
+_CHARACTER_NAMES = {"\t": "tab", "\r": "return", "\n": "newline", "\b": "backspace", "\f": "formfeed", " ": "space"}
+# RFC 3339. As in Clojure, any trailing parts of the date and time may be missing.
+_INSTANT = re.compile(
+    r"""(?aix) (?P<year>\d{4}) (?: -(?P<month>\d\d) (?: -(?P<day>\d\d)
+    (?: T(?P<hour>\d\d) (?: :(?P<minute>\d\d) (?: :(?P<second>\d\d) (?P<fraction>\.\d+)? )? )? )? )? )?
+    (?P<offset> Z | [-+]\d\d:\d\d )?"""
+)
 _SEQUENCE_OPENERS = ("[", "(")
 _CLOSING_BRACKETS = {"[": "]", "(": ")", "{": "}", "#{": "}"}
 _CONSTANTS = {"nil": None, "true": True, "false": False}
@@ -271,11 +280,36 @@ def _add_to_parent(stack: list[_OpenBracket], value: Any) -> list[Any]:
         prefix = stack.pop()
         if prefix.kind == "discard":
             return []
-        value = Tagged(prefix.tag[1:], value)
+        value = _build_tagged(prefix.tag[1:], value)
     if stack:
         stack[-1].items.append(value)
         return []
     return [value]
+
+
+def _build_tagged(tag: str, value: Any) -> Tagged:
+    if tag == "uuid" and isinstance(value, str):
+        return Tagged(tag, value.lower())
+    if tag == "inst" and isinstance(value, str):
+        return Tagged(tag, _normalize_instant(value))
+    return Tagged(tag, value)
+
+
+def _normalize_instant(text: str) -> str:
+    """Return the time in UTC, or `text` if it is not a time. An invalid one may be in a field that is not used."""
+    found = _INSTANT.fullmatch(text)
+    if found is None:
+        return text
+    parts = found.groupdict("")
+    day = f"{parts['year']}-{parts['month'] or '01'}-{parts['day'] or '01'}"
+    minute = f"{day}T{parts['hour'] or '00'}:{parts['minute'] or '00'}{parts['offset'].upper() or 'Z'}"
+    try:
+        in_utc = datetime.fromisoformat(minute).astimezone(UTC)
+    except ValueError, OverflowError:
+        return text
+    # The seconds stay text, because a `datetime` holds neither nanoseconds nor a leap second.
+    fraction = parts["fraction"].rstrip("0").removesuffix(".")
+    return f"{in_utc:%Y-%m-%dT%H:%M}:{parts['second'] or '00'}{fraction}Z"
 
 
 def _close_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
@@ -319,6 +353,8 @@ def _parse_atom(token: str, line: int) -> Any:
         return _CONSTANTS[token]
     if token[0] == ":" and len(token) > 1:
         return Keyword(token[1:])
+    if token[0] == "\\" and (character := _parse_character(token[1:])):
+        return Symbol(f"\\{_spell_character(character)}")
     if len(token) > HISTORY_VALUE_DIGITS_MAX and (token[0] in "+-" or token[0].isdecimal()):
         raise EdnError(line, NUMBER_TOO_LONG)
     if _INT.fullmatch(token):
@@ -327,8 +363,7 @@ def _parse_atom(token: str, line: int) -> Any:
         number = float(token.removesuffix("M"))
         if abs(number) == float("inf"):
             raise EdnError(line, f"number out of range: {token}")
-        # An exact decimal that no float represents is kept as a symbol.
-        return number if token[-1] != "M" or _equals_decimal(number, token[:-1]) else Symbol(token)
+        return _parse_decimal(token) if token[-1] == "M" else number
     invalid_char = (
         "'" if token[0] == "'" else next((character for character in token if not " " <= character < "\x7f"), "")
     )
@@ -342,11 +377,34 @@ def _parse_atom(token: str, line: int) -> Any:
     return Symbol(token)
 
 
-def _equals_decimal(number: float, text: str) -> bool:
+def _parse_character(spelling: str) -> str | None:
+    """Return the character that follows a backslash, or None for a name, which has only one spelling."""
+    if re.fullmatch("u[0-9a-fA-F]{4}", spelling):
+        return chr(int(spelling[1:], 16))
+    if re.fullmatch("o[0-7]{1,3}", spelling):
+        return chr(int(spelling[1:], 8))
+    return spelling if len(spelling) == 1 else None
+
+
+def _spell_character(character: str) -> str:
+    if character in _CHARACTER_NAMES:
+        return _CHARACTER_NAMES[character]
+    is_visible = character.isprintable() and not category(character).startswith("M")  # a mark joins the backslash
+    return character if is_visible else f"u{ord(character):04x}"
+
+
+def _parse_decimal(token: str) -> int | float | Symbol:
+    """Parse a finite decimal such as `1.50M`. It becomes a symbol if no integer or float represents it."""
     try:
-        return Decimal(repr(number)) == Decimal(text)
+        exact = Decimal(token[:-1])
     except InvalidOperation:  # the exponent is outside the range of `Decimal`
-        return False
+        return Symbol(token)
+    if exact == exact.to_integral_value():
+        return int(exact)
+    if exact == Decimal(repr(float(exact))):
+        return float(exact)
+    with localcontext(prec=len(token), Emin=MIN_EMIN):  # so that nothing is rounded
+        return Symbol(f"{exact.normalize()}M")
 
 
 def _quote_string(text: str) -> str:

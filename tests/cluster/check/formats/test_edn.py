@@ -51,7 +51,7 @@ READ = {
     "#{2 1}": EdnSet(("1", "2")),
     "{:f :read, :value nil}": {":f": Keyword("read"), ":value": None},
     "{[1 2] 3}": {"[1 2]": 3},
-    '#inst "2020"': Tagged("inst", "2020"),
+    '#inst "2020"': Tagged("inst", "2020-01-01T00:00:00Z"),
     "#jepsen.history.Op{:index 0}": Tagged("jepsen.history.Op", {":index": 0}),
     "#a #b 1": Tagged("a", Tagged("b", 1)),
     "[1 #_ 2 3]": (1, 3),
@@ -247,3 +247,33 @@ def test_long_run_of_brackets_or_quotes_is_rejected_in_one_pass() -> None:
     ):
         with pytest.raises(EdnError):
             list(parse_values(text))
+
+
+SPELLINGS = [
+    ['#inst "2024"', '#inst "2024-01-01T00:00:00.000-00:00"', '#inst "2023-12-31t22:30:00-01:30"'],
+    ['#inst "2024-01-01T00:00:00+01:00"', '#inst "2023-12-31T23:00Z"'],
+    ['#inst "2024-01-01T00:00:00.000000001Z"', '#inst "2024-01-01T00:00:00.0000000010z"'],
+    ['#inst "2016-12-31T23:59:60Z"', '#inst "2017-01-01T00:59:60+01:00"'],
+    ['#inst "2024-13-01"'],
+    ['#inst "0001-01-01T00:00:00+01:00"'],
+    ['#uuid "0a1b2c3d-0000-4000-8000-00000000abcd"', '#uuid "0A1B2C3D-0000-4000-8000-00000000ABCD"'],
+    [r"\a", r"\u0061", r"\o141"],
+    [r"\A"],
+    ['"a"'],
+    [r"\newline", r"\u000A"],
+    [r"\é", r"\u00e9"],
+    [r"\,", r"\u002c"],
+    [r"\(", r"\u0028"],
+    ["\\\u200b", r"\u200B"],
+    ["0.10000000000000000001M", "0.100000000000000000010M", "1.0000000000000000001e-1M"],
+    ["100000000000000000001", "100000000000000000001.0M"],
+]
+
+
+def test_spellings_have_the_same_text_exactly_if_their_values_are_equal():
+    texts = []
+    for spellings in SPELLINGS:
+        [text] = {edn_text(parse_single_value(f"{{:k #{{{each}}}}}")) for each in spellings}
+        assert edn_text(parse_single_value(text)) == text
+        texts.append(text)
+    assert len(set(texts)) == len(SPELLINGS)
