@@ -10,7 +10,7 @@
         --- FAIL: TestAgree/a (0.05s)       the only failure that counts
 
 Without -v, only a failure names its test, and 6.5840's tester prints "... Passed". A test that ends its process, as
-`log.Fatalf` does, has no result of its own. Of other runners, only the summary is recognized.
+`log.Fatalf` does, has no result of its own. Of other runners, only the start and the summary are recognized.
 """
 
 # allow-file(prose): parses the output of test runners
@@ -52,6 +52,10 @@ _OTHER_RUNNER_PASS: Final = re.compile(
     r"|(?:=+ )?[1-9]\d* passed(?:, \d+ (?!errors?\b)\w+(?: passed)?)* in \d+\.\d+s"  # pytest
     r"|test result: ok\. [1-9]\d* passed)"  # Cargo, which prints `0 passed` for a target without tests
 )
+_OTHER_RUNNER_START: Final = re.compile(
+    rf"{_PREFIX}(?:=+ test session starts =+|running [1-9]\d* tests?)$"
+)  # pytest, Cargo
+_OTHER_RUNNER_END: Final = re.compile(rf"{_PREFIX}(?:=+ .* in \d+\.\d+s|test result: )")
 # A test can also print these about another process, so a later pass overrules them.
 _CRASH: Final = re.compile(rf"{_PREFIX}((?:panic|fatal error): .+|(?:\^C)?signal: [a-z ()]+$)")
 _HANG: Final = re.compile(r"panic: test timed out|(?:\^C)?signal: (?:interrupt|killed|terminated)")
@@ -114,6 +118,7 @@ class RunnerOutput:
             ends of processes there have been.
         failed_count: The number of failed cases, without those that only have a failed subtest.
         first_unfinished: The first test whose output stops without a result.
+        other_start_us: When another runner began the tests that it has not summarized yet.
     """
 
     def __init__(self) -> None:
@@ -123,6 +128,7 @@ class RunnerOutput:
         self.process_count = 0
         self.failed_count = 0
         self.first_unfinished: Case | None = None
+        self.other_start_us: Micros | None = None
         self._failed: list[Case] = []
         self._cases: dict[str, Case] = {}  # by name
         self._running: list[Case] = []  # without the paused ones
@@ -160,6 +166,7 @@ class RunnerOutput:
         elif summary := _SUMMARY.search(line):
             self._read_summary(summary[1] or summary[3], summary[2] or summary[4] or "", line, at_us)
         elif line:
+            self._follow_other_runner(line, at_us)
             self._read_text(line, at_us)
 
     def finish(self, at_us: Micros) -> None:
@@ -263,6 +270,13 @@ class RunnerOutput:
         self._last_words = None
         self._last_line = ""
         self.process_count += 1
+
+    def _follow_other_runner(self, line: str, at_us: Micros) -> None:
+        if self.other_start_us is None:
+            if not self._running and _OTHER_RUNNER_START.match(line):
+                self.other_start_us = at_us
+        elif _OTHER_RUNNER_END.match(line):
+            self.other_start_us = None
 
     def _read_text(self, line: str, at_us: Micros) -> None:
         if message := _MESSAGE.match(line):

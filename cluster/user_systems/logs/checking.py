@@ -1,21 +1,22 @@
 """Checks a log, test by test, in bounded memory."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
 from cluster.check.invariants.election_safety import ElectionSafety
 from cluster.check.states.advice import Doubt
+from cluster.check.states.fields import DOCUMENTED_FIELDS
 from cluster.check.states.groups import Group, Reading, Tally
 from cluster.check.states.lines import quotes_update
 from cluster.check.states.members import Ignored
 from cluster.check.states.raft import LOG_CHECKS
-from cluster.check.states.runner import FAILURES_MAX, Case
+from cluster.check.states.runner import FAILURES_MAX, Case, RunnerOutput
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.failure_story.model import FailureStory
-from cluster.telemetry.verdict import Verdict
+from cluster.telemetry.verdict import Finding, FindingKind, Verdict, decide
 from cluster.text.phrases import format_count
 from cluster.user_systems.logs.files import INSTRUCTIONS
 from cluster.user_systems.logs.journal import Journal
@@ -26,6 +27,18 @@ _OTHER_VIOLATIONS_MAX: Final = 5
 _LINE_DIGITS_MAX: Final = 18  # `int` rejects a very long number
 # Go prints the results of subtests after the last of them. An older one's failure is still reported, without its story.
 _WAITING_TESTS_MAX: Final = 100
+# By the code of a warning that a change of state is missing from the checks. The warning itself gives the details.
+_DAMAGE: Final = {
+    "state line": Doubt(
+        "is a torn or malformed state line",
+        "print each state line with a single write, so that other output cannot split it",
+    ),
+    "state id": Doubt("is a state line of an unknown node", "add faultline_id to every state line"),
+    **{
+        f"state {name}": Doubt(f"has an invalid {name!r}", "correct that field as the warning says")
+        for name in DOCUMENTED_FIELDS
+    },
+}
 
 
 class FailedTest(NamedTuple):
@@ -52,6 +65,7 @@ class LogReport:
         warnings, warning_counts: The first text of each code, and the number of its lines.
         other_violations: The place and the story of the first violated tests other than `shown`.
         first_loss, loss_count: The restarts that lost state.
+        damage: The first state line that could not be read in full, or else the first test without a result.
     """
 
     selector: str = ""
@@ -69,6 +83,7 @@ class LogReport:
     other_violations: list[tuple[str, FailureStory]] = field(default_factory=list)
     first_loss: str = ""
     loss_count: int = 0
+    damage: Doubt | None = None
     _cluster_doubt: Doubt | None = None
     _first_mistake: Mistake | None = None
     _shift: Doubt | None = None
@@ -77,7 +92,7 @@ class LogReport:
     @property
     def doubt(self) -> Doubt | None:
         """Why the checks may have missed a violation."""
-        return self._cluster_doubt or (None if self._has_committed_whole_log else self._shift)
+        return self._cluster_doubt or (None if self._has_committed_whole_log else self._shift) or self.damage
 
     @property
     def mistake(self) -> Mistake | None:
@@ -95,6 +110,8 @@ class LogReport:
         for code, text in reading.warnings.items():
             self.warnings.setdefault(code, f"line {number}: {text}")
             self.warning_counts[code] += 1
+            if code in _DAMAGE and self.damage is None:
+                self.damage = Doubt(f"line {number} {_DAMAGE[code].problem}", _DAMAGE[code].remedy)
         if reading.ignored:
             self.ignored[reading.ignored] += 1
         if reading.doubt and self._cluster_doubt is None:
@@ -160,23 +177,31 @@ class LogReport:
 
     def decide(self, *, is_strict: bool) -> tuple[Verdict, str]:
         """Return the verdict and its reason."""
+        verdict = decide(self._list_findings(is_strict=is_strict))
+        return verdict.kind, verdict.reason
+
+    def _list_findings(self, *, is_strict: bool) -> Iterator[Finding]:
+        failures = f"{format_count(self.failed_count, 'test')} failed"
+        has_oddities = bool(self.loss_count or self.warnings.keys() - _DAMAGE.keys())
         if self.violated_count:
-            share = f"in {self.violated_count} of {self.test_count} tests" if self.test_count > 1 else ""
-            if self.mistake and not share:
-                return Verdict.VIOLATION, "unless the state lines are wrong"
-            caution = "the state lines may be wrong" if self.mistake else ""
-            return Verdict.VIOLATION, ", but ".join(filter(None, (share, caution)))
-        if is_strict and self.list_warnings():
-            return Verdict.VIOLATION, "--strict makes warnings failures"
+            yield Finding(FindingKind.VIOLATED, self._describe_violations())
+        if has_oddities and is_strict:
+            yield Finding(FindingKind.VIOLATED, "--strict makes warnings failures")
         if self.doubt:
-            failures = f", and {format_count(self.failed_count, 'test')} failed" if self.failed_count else ""
-            return Verdict.UNKNOWN, f"the checks may have missed a violation{failures}"
+            also = f", and {failures}" if self.failed_count else ""
+            yield Finding(FindingKind.UNEXPLAINED, f"the checks may have missed a violation{also}")
         if self.failed_count:
-            return Verdict.UNKNOWN, f"no invariant was violated, but {format_count(self.failed_count, 'test')} failed"
+            yield Finding(FindingKind.UNEXPLAINED, f"no invariant was violated, but {failures}")
         if not self.checks.counts[ElectionSafety.name]:
-            return Verdict.VACUOUS, "no state line named a leader and its term"
-        caveat = " (with warnings; --strict makes them failures)" if self.list_warnings() else ""
-        return Verdict.PASS, f"no invariant was violated{caveat}"
+            yield Finding(FindingKind.UNTESTED, "no state line named a leader and its term")
+        caveat = " (with warnings; --strict makes them failures)" if has_oddities else ""
+        yield Finding(FindingKind.REMARK, f"no invariant was violated{caveat}")
+
+    def _describe_violations(self) -> str:
+        if self.test_count == 1:
+            return "unless the state lines are wrong" if self.mistake else ""
+        caution = ", but the state lines may be wrong" if self.mistake else ""
+        return f"in {self.violated_count} of {self.test_count} tests{caution}"
 
 
 def _is_selected(test: Journal, selector: str) -> bool:
@@ -222,15 +247,25 @@ def check_log(name: str, lines: Iterable[str], selector: str = "") -> LogReport:
         report.first_failure = report.first_failure or runner.first_failure
         for failed in runner.list_failures():
             report.failures.setdefault(failed, FailedTest(failed.name, failed.start_us, failed))
-        if case := runner.first_unfinished:
-            report.checks.notes.append(f"{case.name}, from line {case.start_us}, has no result; the log may be cut off")
-    if not report.test_count and not report.doubt:
+        if not runner.failed_count:  # a panic also leaves the other running tests without a result
+            report.damage = report.damage or _find_cut(runner)
+    if not report.test_count and report.doubt is report.damage:  # only a doubt about the clusters explains that
         problem = next(iter(report.warnings.values()), "no node reports its state")
         raise UsageError(f"{name}: {problem}; {INSTRUCTIONS}")
     if selector and report.shown is None:
         problem = f"no test with checked state lines has the name or the line {selector!r}"
         raise UsageError(f"{name}: {problem}; without --test, `faultline check` lists the failed tests")
     return report
+
+
+def _find_cut(runner: RunnerOutput) -> Doubt | None:
+    if case := runner.first_unfinished:
+        subject = f"the test {case.name}, from line {case.start_us},"
+    elif runner.other_start_us is not None:
+        subject = f"the test run from line {runner.other_start_us}"
+    else:
+        return None
+    return Doubt(f"{subject} has no result, so it was killed or the log is cut off", "check the log of a finished run")
 
 
 def _add_line(report: LogReport, journals: dict[Group, Journal], line: LogLine) -> None:

@@ -127,6 +127,7 @@ CLUSTERS = {
 @pytest.mark.parametrize(("verdict", "count", "parts"), CLUSTERS.values(), ids=CLUSTERS)
 def test_lines_are_sorted_into_clusters(verdict, count, parts):
     report = read(*parts)
+    report.damage = None  # these logs omit the tests' results
     assert (decide(report), report.test_count) == (verdict, count)
 
 
@@ -178,9 +179,29 @@ def test_failed_run_of_another_runner_does_not_pass(summary):
     assert decide(read(run("T"), election(), summary, "--- PASS: T (1.00s)")) == PASS
 
 
-def test_unfinished_test_passes_with_a_note():
-    report = read(run("T"), election())
-    assert (decide(report), report.checks.notes) == (PASS, ["T, from line 1, has no result; the log may be cut off"])
+@pytest.mark.parametrize(
+    ("start", "end"),
+    [
+        ("=== RUN   T", "--- PASS: T (1.00s)"),
+        ("=== RUN   T", "ok  \traft\t1.2s"),
+        ("====== test session starts ======", "====== 1 passed, 1 skipped in 0.12s ======"),
+        ("running 2 tests", "test result: ok. 2 passed; 0 failed; 0 ignored"),
+    ],
+)
+def test_log_needs_a_result_if_a_runner_began_a_test(start, end):
+    assert decide(read(election())) == decide(read(start, election(), end)) == PASS
+    report = read(start, election())
+    assert decide(report) == UNKNOWN
+    assert "from line 1" in report.doubt.problem
+    assert decide(read(start, election(), SECOND_LEADER)) == VIOLATION
+
+
+@pytest.mark.parametrize("line", [SECOND_LEADER[:40], 'faultline-state {"term": 3}', state(2, term="soon")])
+def test_unreadable_state_line_is_unknown_even_if_strict(line):
+    report = read(election(), line)
+    assert decide(report) == report.decide(is_strict=True)[0] == UNKNOWN
+    assert report.doubt.problem.startswith("line 7 ")
+    assert decide(read(election(), SECOND_LEADER, line)) == VIOLATION
 
 
 def test_crash_of_a_child_process_is_overruled_by_a_pass():
