@@ -65,7 +65,7 @@ def test_interrupted_sweep_reports_completed_seeds(runtime: Path, tmp_path: Path
     code, report, err = _interrupted(runtime, tmp_path, "--jobs", jobs)
     assert code == INTERRUPTED
     assert report["interrupted"] is True
-    assert report["verdict"] == "good"
+    assert report["verdict"] == "unknown"
     assert isinstance(report["seeds"], int)
     assert report["seeds"] > 0
     assert err.splitlines()[-1].startswith(f"faultline: interrupted after {report['seeds']:,} of 10,000,000 seeds")

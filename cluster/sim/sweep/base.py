@@ -15,7 +15,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros
 from cluster.scripts.results import LineResult
 from cluster.telemetry.display.check_names import display_check
-from cluster.telemetry.verdict import ExitCode, RunVerdict
+from cluster.telemetry.verdict import ExitCode, Finding, FindingKind, RunVerdict, decide
 from cluster.text.phrases import format_count
 
 # The number of failing seeds to keep. More would only be repetitive.
@@ -54,15 +54,20 @@ class BaseTotals(msgspec.Struct):
         return f"{self.violating_seeds:,} of {format_count(self.seed_count, 'seed')} failed ({names})"
 
     def apply_interrupt(self, verdict: RunVerdict, seeds_planned: int) -> RunVerdict:
-        """Return the verdict with the exit code and the reason of the interrupt, if there was one."""
+        """Add the finding of an interrupt, if there was one. Its text becomes the reason, even of a violation."""
         if not self.interrupted:
             return verdict
+        interrupt = self._describe_interrupt(seeds_planned)
+        so_far = Finding(FindingKind(verdict.kind), interrupt.text)
+        return decide([interrupt, so_far])
+
+    def _describe_interrupt(self, seeds_planned: int) -> Finding:
         share = f"{self.seed_count:,} of {seeds_planned:,} seeds"
         progress = f"interrupted after {share if seeds_planned else format_count(self.seed_count, 'seed')}"
         if not self.error_message:
-            return RunVerdict(verdict.kind, progress, ExitCode.INTERRUPTED)
+            return Finding(FindingKind.UNEXPLAINED, progress, ExitCode.INTERRUPTED)
         first_line, newline, details = self.error_message.partition("\n")
-        return RunVerdict(verdict.kind, f"{first_line}: {progress}{newline}{details}", ExitCode.ENVIRONMENT)
+        return Finding(FindingKind.UNEXPLAINED, f"{first_line}: {progress}{newline}{details}", ExitCode.ENVIRONMENT)
 
     def merge_script_results(self, results: Sequence[LineResult]) -> None:
         self.script_results = self.script_results or [LineResult(result.line) for result in results]

@@ -56,6 +56,8 @@ class SweepTotals(BaseTotals):
             unknown = f"the client history of {format_count(count, 'seed')} could not be fully checked"
         elif self.vacuous:
             unknown = "VACUOUS: no leader was elected or no write was acknowledged, so the run proves nothing"
+        elif self._has_chosen_faults and (missing := self._describe_missing_faults()):
+            unknown = f"{missing}; run more seeds, steps or nodes, or remove them from --faults"
         return derive_verdict(
             self.script_results,
             violated=self.violating_seeds > 0,
@@ -72,19 +74,27 @@ class SweepTotals(BaseTotals):
         counters = self.counters
         return not (counters.leader_changes and (counters.acked or (self.script_results and counters.reads)))
 
+    @property
+    def _has_chosen_faults(self) -> bool:
+        return len(self.template.fault_kinds) < len(FAULTS)
+
+    def _describe_missing_faults(self) -> str:
+        kinds = self.template.fault_kinds
+        # No counter has only the membership changes.
+        missing = [kind for kind in kinds if kind != "group" and not getattr(self.counters, name_fault_counter(kind))]
+        names = ", ".join(map(display_fault_kind, missing))
+        return f"no random fault of these kinds was injected: {names}" if missing else ""
+
     def list_notes(self) -> list[str]:
         return describe_implied_settings(self.template) + list_line_notes(self.script_results) + self.gossip_notes
 
     def list_warnings(self) -> list[RunWarning]:
-        """List what the user asked for and the sweep did not test. Warnings do not change the verdict."""
+        """List what the user asked for and the sweep did not test."""
         warnings = self.skips.list_warnings()
-        kinds = self.template.fault_kinds
-        # No counter has only the membership changes.
-        missing = [kind for kind in kinds if kind != "group" and not getattr(self.counters, name_fault_counter(kind))]
+        missing = self._describe_missing_faults()
         # Each seed picks only some of the allowed kinds, so a short sweep with all kinds is expected to miss several.
-        if missing and (len(kinds) < len(FAULTS) or not self.counters.faults):
-            names = ", ".join(map(display_fault_kind, missing))
-            warnings.append(RunWarning("fault_not_injected", f"no random fault of these kinds was injected: {names}"))
+        if missing and (self._has_chosen_faults or not self.counters.faults):
+            warnings.append(RunWarning("fault_not_injected", missing))
         outcomes = {outcome for line in self.script_results for outcome in line.outcome_counts}
         if self.violating_seeds and outcomes & {CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE}:
             advice = "" if self.template.keep_going else "; to run the script to its end, add --keep-going"
