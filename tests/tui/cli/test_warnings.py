@@ -61,8 +61,10 @@ def test_sweep_counts_injections_and_ends_with_the_verdict(sim):
 
 
 def test_sweep_reports_a_fault_kind_that_was_never_injected(capsys):
-    assert run(["sim", "-n", "1", "--seeds", "0", "--steps", "2000", "--faults", "partition", "--json"]) == 0
-    assert "fault_not_injected" in [each["code"] for each in json.loads(capsys.readouterr().out)["warnings"]]
+    assert run(["sim", "-n", "1", "--seeds", "0", "--steps", "2000", "--faults", "partition", "--json"]) == 3
+    report = json.loads(capsys.readouterr().out)
+    assert report["verdict"] == "vacuous"
+    assert "fault_not_injected" in [each["code"] for each in report["warnings"]]
 
 
 def test_sweep_reports_an_operation_type_that_never_succeeded(sim):
@@ -92,7 +94,7 @@ def test_commands_that_read_a_recording_report_its_warnings(tmp_path, capfd, is_
         journal.write(event)
     journal.close()
     for command in (["export"], ["replay", "--chapters"], ["replay", "--chapters", "--json"], ["replay", "--lines"]):
-        assert run([*command, file]) == 0
+        assert run([*command, file]) == (3 if "--lines" in command and not is_complete else 0)
         out, err = capfd.readouterr()
         assert "disk n1 hang had no effect" in out + err
         assert "no cas operation succeeded" in out + err

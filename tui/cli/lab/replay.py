@@ -3,6 +3,7 @@
 FILE is a recording, the directory of an incident run, or a repro file from `faultline sim`.
 """
 
+from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -13,21 +14,20 @@ import msgspec
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.reports.skips import INCOMPLETE_FILE
+from cluster.telemetry.verdict import Finding, FindingKind, decide
 from cluster.text.input_files import read_input, starts_with
 from cluster.text.plaintext import TextDecodeError, decode_text
 from tui.cli.completers import THEME_OPTION
-from tui.cli.exits import GOOD, UNKNOWN, VIOLATION
 from tui.cli.script_report import print_warnings
 from tui.cli.share_options import reject_share, share_options
 lazy from cluster.lab.session.playback import Playback
 lazy from cluster.lab.session.recording import Recording
 lazy from cluster.lab.session.recording_format import HEADER_PREFIX
+lazy from cluster.reports.report import Reporter
 lazy from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
 lazy from cluster.telemetry.display.check_names import display_check
 lazy from cluster.telemetry.display.server_names import name_servers
 lazy from cluster.telemetry.events import CommandDone
-lazy from cluster.telemetry.fold import fold
-lazy from cluster.telemetry.view import EMPTY
 lazy from cluster.text.plaintext import mask_controls
 lazy from tui.cli.dashboard import is_dumb_terminal, require_terminal
 lazy from tui.cli.debug.repro_files import decode_any_repro, open_as_recording  # only a repro needs the simulator
@@ -41,7 +41,6 @@ lazy from tui.state import StatusText, UiState
 lazy from tui.widgets.drawing.spans import duration, format_clock
 
 if TYPE_CHECKING:
-    from cluster.telemetry.view import ClusterView
     from tui.web.settings import ShareSettings
 
 
@@ -51,7 +50,10 @@ if TYPE_CHECKING:
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @click.option("--chapters", is_flag=True, help="List the chapters (faults and other key events) and exit.")
 @click.option(
-    "--lines", is_flag=True, help="Print the whole recording as plain text, for screen readers and braille displays."
+    "--lines",
+    is_flag=True,
+    help="Print the whole recording as plain text, for screen readers and braille displays. "
+    "Exit with the code of its verdict.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the chapter list as JSON. Requires --chapters.")
 @share_options()
@@ -98,31 +100,42 @@ def _print_as_text(file: str) -> int:
     playback = open_playback(file)
     warnings = playback.recording.list_warnings()
     print_warnings(warning for warning in warnings if warning.code == INCOMPLETE_FILE)
-    view = EMPTY
+    reporter = Reporter()
     announcer = Announcer()
     with closing(playback.recording) as recording:
         for number in range(recording.event_count):
             event = recording.event(number)
-            view = fold(view, event)
+            reporter.feed([event])
+            view = reporter.view
             lines = announcer.poll(view, view.latest_event_us)
             if isinstance(event, CommandDone) and not event.ok:
                 lines += describe_command_results([event], event.client_name)
             for line in lines:
                 print(mask_controls(f"{spell_out_symbols(duration(view.now_us - recording.began_us))}: {line}"))
-    print_verdict(*_derive_recorded_verdict(view, is_complete=recording.is_complete), warnings)
-    return 0
+    verdict = decide(_list_recorded_findings(reporter, is_complete=recording.is_complete))
+    print_verdict(verdict.code, verdict.reason, warnings)
+    return verdict.code
 
 
-def _derive_recorded_verdict(view: ClusterView, *, is_complete: bool) -> tuple[int, str]:
-    """Return the exit code that the recorded checks stand for, and the reason."""
-    for state, code in (("violated", VIOLATION), ("unknown", UNKNOWN)):
-        if names := [display_check(name) for name, check in view.checks.items() if check.state == state]:
-            return code, ", ".join(names)
+def _list_recorded_findings(reporter: Reporter, *, is_complete: bool) -> Iterator[Finding]:
+    view = reporter.view
+    if violated := _name_checks(reporter, "violated"):
+        yield Finding(FindingKind.VIOLATED, violated)
+    if reporter.violated and not view.has_user_nodes:  # a `reset` clears the checks, and a crash fails none
+        yield Finding(FindingKind.VIOLATED, "a check failed earlier in the run, a write was lost, or a node crashed")
     if not is_complete:
-        return UNKNOWN, "the recording is incomplete"
+        yield Finding(FindingKind.UNEXPLAINED, "the recording is incomplete, so it may lack a violation")
+    if undecided := _name_checks(reporter, "unknown"):
+        yield Finding(FindingKind.UNEXPLAINED, f"not decided: {undecided}")
     if view.traffic.result is not None and view.traffic.result.vacuous_reason:
-        return UNKNOWN, view.traffic.result.vacuous_reason
-    return (GOOD, "no recorded check failed") if view.checks else (UNKNOWN, "the recording has no check results")
+        yield Finding(FindingKind.UNTESTED, view.traffic.result.vacuous_reason)
+    if not view.checks:
+        yield Finding(FindingKind.UNTESTED, "the recording has no check results")
+    yield Finding(FindingKind.REMARK, "no recorded check failed")
+
+
+def _name_checks(reporter: Reporter, state: str) -> str:
+    return ", ".join(display_check(name) for name, check in reporter.view.checks.items() if check.state == state)
 
 
 def _list_chapters(file: str, as_json: bool) -> int:
