@@ -148,7 +148,8 @@ class BaseLab:
         leader_message: The message that identifies a program's leader, as `TYPE` or `TYPE.TERM_FIELD`.
         consistency: The consistency models for a program's transactions, separated by commas.
         strict: Whether a warning about `program` or `servers` makes the verdict "violation". Without
-            `finish()`, a fault that affected no traffic raises `IdleFaultWarning`.
+            `finish()`, a fault that affected no traffic raises `IdleFaultWarning`, and the lab of a pytest fixture
+            fails its test unless the verdict is "pass".
         ready_timeout: The seconds to wait for startup. The default is 20 for the built-in cluster, 10 for each node of
             a program, and 30 for each server.
         params: Values for the `[param]` table of the server file, as for `--param`.
@@ -198,6 +199,8 @@ class BaseLab:
         self._was_entered = False
         self._is_stopping = False
         self._finishing: Call[Report] | None = None
+        self._is_report_taken = False  # by `finish`; otherwise, the pytest plugin asserts on it
+        self._finishes_on_exit = False
         self._validate()
 
     def _validate(self) -> None:

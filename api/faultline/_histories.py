@@ -57,7 +57,7 @@ def check(
         initial: The initial value of every key of a "lin-kv" history, or None if the keys start absent. By default, the
             initial value is unknown.
         steps: The maximum number of search steps, after which the verdict is "unknown".
-        strict: Whether a warning makes the verdict "violation".
+        strict: Whether an oddity that loses no data, such as a duplicate, makes the verdict "violation".
     """
     require_numbers(steps=steps)
     with ExitStack() as stack:

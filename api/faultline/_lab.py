@@ -40,6 +40,8 @@ class Lab(BaseLab):
         try:
             if not any(exception) and (idle := self._request_idle_faults()):
                 self._report_idle_faults(await idle.wait_async())
+            if not any(exception) and self._finishes_on_exit and self._is_running:
+                await self._request_finish().wait_async()
         finally:
             await self._stop_async()
 
@@ -134,6 +136,7 @@ class Lab(BaseLab):
 
         A violation is not an exception: assert on the report.
         """
+        self._is_report_taken = True
         report = await self._request_finish().wait_async()
         try:
             if report.passed and (idle := self._request_idle_faults()):

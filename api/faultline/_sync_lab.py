@@ -87,6 +87,7 @@ class SyncLab(BaseLab):
 
     def finish(self) -> Report:
         """Heal all faults, run the final checks, stop the lab and return the report. Later calls return it again."""
+        self._is_report_taken = True
         report = self._request_finish().wait()
         try:
             if report.passed and (idle := self._request_idle_faults()):

@@ -1,6 +1,8 @@
 """The pytest plugin: the fixtures `lab`, `sync_lab` and `make_lab`, which give a test a local cluster (a *lab*).
 
-If the test fails, the plugin keeps each lab's *recording*: the saved events, which `faultline replay` plays back.
+When a lab's scope ends, the plugin runs its final checks, and fails the test for a violation. That happens in teardown,
+because the project's other fixtures may use the lab until then. If the test fails, the plugin keeps each lab's
+*recording*: the saved events, which `faultline replay` plays back.
 
 Invariants:
 - pytest loads this module in every run. Until a test requests a fixture, it imports nothing that pytest has not loaded
@@ -17,7 +19,7 @@ import shlex
 import shutil
 import sys
 from collections.abc import AsyncIterator, Generator, Iterator
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, ExitStack
 from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
@@ -44,14 +46,52 @@ class _ScopeLabs:
 
     Attributes:
         shared: The labs that the fixtures have started, each with its options.
+        has_passed_test: Whether a test has used a lab and passed. Otherwise, a verdict would add nothing.
     """
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, name: str, directory: Path) -> None:
+        self.name = name
         self.directory = directory
         self.log_dirs: dict[BaseLab, Path] = {}
         self.shared: list[tuple[object, BaseLab]] = []
         self.is_needed_for_failure = False
+        self.has_passed_test = False
         self.has_ended = False
+
+    def finish(self, lab: BaseLab) -> None:
+        """Run the final checks of a lab that is still running, and stop it."""
+        try:
+            if self.has_passed_test and lab._is_running:
+                lab._request_finish().wait()
+        finally:
+            lab._stop()
+
+    def require_verdicts(self) -> None:
+        if not self.has_passed_test:
+            return
+        failures = list(filter(None, map(self._describe_failure, self.log_dirs)))
+        if failures:
+            self.is_needed_for_failure = True
+            pytest.fail("\n\n".join(failures), pytrace=False)
+
+    def _describe_failure(self, lab: BaseLab) -> str:
+        """Return why a stopped lab fails the test, or "". A short test is often inconclusive, which is no failure."""
+        if lab._is_report_taken or not lab._was_entered:
+            return ""
+        is_strict = lab._options["strict"]
+        if lab._updates.failure:
+            return f"faultline: the lab stopped before its final checks: {lab._updates.failure}" if is_strict else ""
+        if lab._finishing is None:
+            return ""
+        report = lab._finishing.wait()
+        if report.passed or not (is_strict or report.verdict == "violation"):
+            return ""
+        lines = [f"faultline: {report.verdict.upper()}: {report.reason}", *(f"  {row}" for row in report.witness)]
+        if self.name != "function":
+            lines.append(f"The tests of this {self.name} shared the lab, so any of them may be the cause.")
+            lines.append(_format_replay_command(lab))
+        lines.append("If the test expects this verdict, call finish() in it, and assert on the report.")
+        return "\n".join(lines)
 
 
 class _TestLabs:
@@ -81,7 +121,7 @@ class _TestLabs:
         """Yield a `replay` command for each recording, and the location of the nodes' logs."""
         for lab, scope in self.scopes.items():
             if lab.recording is not None and lab.recording.exists():
-                yield shlex.join([*_find_command(), "replay", str(lab.recording)])
+                yield _format_replay_command(lab)
             if scope.log_dirs[lab].exists():
                 yield f"logs: {scope.log_dirs[lab]}"
 
@@ -89,6 +129,10 @@ class _TestLabs:
 _TEST_LABS = pytest.StashKey[_TestLabs]()
 _CUSTOM_BLOCK = pytest.StashKey[AbstractAsyncContextManager[object]]()
 _OPEN_SCOPES = pytest.StashKey[list[_ScopeLabs]]()
+
+
+def _format_replay_command(lab: BaseLab) -> str:
+    return shlex.join([*_find_command(), "replay", str(lab.recording)])
 
 
 def _find_command() -> list[str]:
@@ -101,14 +145,18 @@ def _find_command() -> list[str]:
     return [str(launcher) if launcher.is_file() else "faultline"]
 
 
-def _provide_scope(pytestconfig: pytest.Config, tmp_path_factory: pytest.TempPathFactory) -> Iterator[_ScopeLabs]:
-    scope = _ScopeLabs(tmp_path_factory.mktemp("faultline"))
-    pytestconfig.stash.setdefault(_OPEN_SCOPES, []).append(scope)
+def _provide_scope(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[_ScopeLabs]:
+    scope = _ScopeLabs(request.scope, tmp_path_factory.mktemp("faultline"))
+    request.config.stash.setdefault(_OPEN_SCOPES, []).append(scope)
     yield scope
-    # Stop those of `make_lab` too: an exception from a signal handler can abandon a test in its `async with` block.
-    for each in scope.log_dirs:
-        each._stop()
-    scope.has_ended = True
+    try:
+        # Stop those of `make_lab` too: an exception from a signal handler can abandon a test in its `async with` block.
+        with ExitStack() as stack:
+            for each in scope.log_dirs:
+                stack.callback(scope.finish, each)
+        scope.require_verdicts()
+    finally:
+        scope.has_ended = True
 
 
 _faultline_function = pytest.fixture(scope="function", name="_faultline_function")(_provide_scope)
@@ -128,6 +176,7 @@ def make_lab(request: pytest.FixtureRequest, _faultline_function: _ScopeLabs) ->
             if not test.is_fixture_calling:
                 super()._validate()
                 test.add(self, _faultline_function)
+                self._finishes_on_exit = True
 
     return RecordedLab
 
@@ -180,7 +229,7 @@ def _provide_lab[AnyLab: BaseLab](
     test.scopes[running] = scope
     yield running
     if scope_name == "function":
-        running._stop()
+        scope.finish(running)
     elif running._is_running:
         try:
             running._request(type(None), "heal").wait()
@@ -206,6 +255,7 @@ def _enter_custom_block(request: pytest.FixtureRequest, made: object, scope_name
         raise faultline.UsageError(f"{problem}, which needs pytest-asyncio and the `lab` fixture without a scope")
     if isinstance(made, faultline.Lab):
         request.node.stash[_TEST_LABS].add(made, request.getfixturevalue("_faultline_function"))
+        made._finishes_on_exit = True
     request.node.stash[_CUSTOM_BLOCK] = made
     return request.getfixturevalue("_faultline_block")
 
@@ -255,9 +305,18 @@ def __dir__() -> list[str]:
 @pytest.hookimpl(trylast=True)  # after the test function, and only if that passed
 def pytest_runtest_call(item: pytest.Item) -> None:
     __tracebackhide__ = True
-    for each in item.stash.get(_TEST_LABS, _TestLabs()).scopes:
+    scopes = item.stash.get(_TEST_LABS, _TestLabs()).scopes
+    for each in scopes:
         if idle := each._request_idle_faults():
             each._report_idle_faults(idle.wait(), (str(item.path), (item.location[1] or 0) + 1))
+    for scope in scopes.values():
+        scope.has_passed_test = True
+
+
+@pytest.hookimpl(tryfirst=True)  # before pytest tears down what an interrupted session has left
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    for scope in session.config.stash.get(_OPEN_SCOPES, []):
+        scope.has_passed_test = False  # stop its labs at once, without their final checks
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)  # outermost, to see the outcome after `xfail` has been applied

@@ -1,5 +1,6 @@
 """The pytest plugin, run by a separate pytest in an empty project."""
 
+import re
 import shlex
 from contextlib import closing
 from pathlib import Path
@@ -189,4 +190,68 @@ def test_fault_that_misses_the_application_is_reported_for_its_own_test(project,
     assert "IdleFaultWarning: fault #1 (latency client > db 5s)" in failure
     assert "def test_misses_the_proxy" in warning
     assert f'lab.endpoints["cache"].proxy_port is {output.split("PORT")[1].split()[0]}' in warning
+    assert_nothing_left(runtime)
+
+
+VERDICT_TESTS = """
+    import sys
+    import pytest
+
+    ECHO = {"program": [sys.executable, "node.py"], "workload": "echo", "nodes": 1, "rate": 200}
+    WRONG = ECHO | {"program": [sys.executable, "node.py", "wrong"]}
+
+    @pytest.mark.faultline(**WRONG)
+    def test_violation(sync_lab):
+        pass
+
+    @pytest.mark.faultline(**WRONG)
+    def test_takes_the_report(sync_lab):
+        assert sync_lab.finish().verdict == "violation"
+
+    @pytest.mark.asyncio
+    async def test_own_block(make_lab):
+        async with make_lab(**WRONG):
+            pass
+
+    @pytest.mark.faultline(**ECHO | {"rate": 0})
+    def test_idle(sync_lab):
+        pass
+
+    @pytest.mark.faultline(**ECHO | {"rate": 0}, strict=True)
+    def test_idle_and_strict(sync_lab):
+        pass
+
+    @pytest.mark.faultline(**WRONG, scope="module")
+    def test_shares(sync_lab):
+        pass
+
+    def test_last():
+        pass
+"""
+ECHO_NODE = """
+    import json, sys
+
+    for message in map(json.loads, sys.stdin):
+        request = message["body"]
+        body = {"type": request["type"] + "_ok", "in_reply_to": request["msg_id"]}
+        if "echo" in request:
+            body["echo"] = "wrong" if sys.argv[1:] else request["echo"]
+        print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)
+"""
+
+
+@pytest.mark.exhaustive
+def test_verdict_fails_a_test_that_did_not_take_the_report(project, runtime):
+    project.write("node.py", ECHO_NODE)
+    project.write("test_it.py", VERDICT_TESTS)
+    output = project.run(*project.pytest_command(), code=1)
+    failed = re.findall(r"ERROR at teardown of (\w+) _+\nfaultline: (\w+)", output)
+    assert failed == [
+        ("test_violation", "VIOLATION"),
+        ("test_own_block", "VIOLATION"),
+        ("test_idle_and_strict", "VACUOUS"),
+        ("test_last", "VIOLATION"),
+    ]
+    assert "The tests of this module shared the lab" in output
+    assert len(list(project.basetemp.rglob("*.flt"))) == len(failed)
     assert_nothing_left(runtime)
