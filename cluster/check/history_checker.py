@@ -21,6 +21,8 @@ from cluster.check.register.mixed_spellings import reject_mixed_spellings
 from cluster.check.register.refusals import UnexplainedRefusal, find_unexplained_refusals
 from cluster.check.register.search import SearchLimitExceeded
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
+from cluster.check.workloads.result import Reason
+from cluster.telemetry.verdict import Finding, FindingKind, Verdict, decide
 
 LINEARIZABLE = "linearizable"
 NOT_LINEARIZABLE = "not-linearizable"
@@ -43,6 +45,8 @@ class KeyViolation(msgspec.Struct, frozen=True):
         operation: The operation that completed at that position.
         grows: Whether the key's operations include appends.
         starts: The values that the key may have had initially. The violation holds for each of them.
+        evidence: If `operation` is a wrongly refused compare-and-set, the operation that proves that the key held
+            its expected value. See `cluster.check.register.refusals`.
     """
 
     key: str
@@ -50,28 +54,48 @@ class KeyViolation(msgspec.Struct, frozen=True):
     operation: Operation
     grows: bool
     starts: tuple[Value, ...] = (None,)
+    evidence: Operation | None = None
 
 
 class HistoryResult(msgspec.Struct, frozen=True):
     """The result of checking a history.
 
     Attributes:
-        verdict: "linearizable", "not-linearizable", "unknown" or, for a strict check, "invalid".
-        findings: At most one per key, earliest first.
+        findings: The violations, at most one per key, earliest first.
         undecided: The reason for each key whose result is unknown.
         first_values: The keys that are linearizable only if they already had a value when the history
             began, each with the values that would fit.
-        unexplained_refusals: A warning; see `cluster.check.register.refusals`. Keys with a violation are left out.
-        never_succeeded: A warning: the operation types that never succeeded, each with its number of completions.
+        unexplained_refusals: Those that a conflict may have caused. Keys with a violation are left out.
+        never_succeeded: The operation types that never succeeded, each with its number of completions.
+        reason: Why the history cannot pass even if every key is linearizable.
+        is_strict: Whether `unexplained_refusals` make the history invalid.
     """
 
-    verdict: str
     findings: tuple[KeyViolation, ...]
     undecided: dict[str, str]
     steps: int
     first_values: dict[str, tuple[Value, ...]] = {}
     unexplained_refusals: tuple[UnexplainedRefusal, ...] = ()
     never_succeeded: dict[str, int] = {}
+    reason: Reason | None = None
+    is_strict: bool = False
+
+    def list_findings(self) -> list[Finding]:
+        findings = [Finding(FindingKind.VIOLATED, violation.key) for violation in self.findings]
+        findings += [Finding(FindingKind.UNEXPLAINED, text) for text in self.undecided.values()]
+        if self.unexplained_refusals and self.is_strict:
+            findings.append(Finding(FindingKind.VIOLATED, "unexplained-refusal"))
+        if self.reason:
+            findings.append(self.reason.finding)
+        return findings
+
+    @property
+    def verdict(self) -> str:
+        """Is "linearizable", "not-linearizable", "unknown" (also if vacuous) or, for a strict check, "invalid"."""
+        kind = decide(self.list_findings()).kind
+        if kind is Verdict.VIOLATION:
+            return NOT_LINEARIZABLE if self.findings else INVALID
+        return LINEARIZABLE if kind is Verdict.PASS else UNKNOWN
 
 
 def check_history(
@@ -79,7 +103,6 @@ def check_history(
     steps_max: int = STEPS_MAX,
     initial: Value = None,
     on_progress: Progress | None = None,
-    strict: bool = False,
 ) -> HistoryResult:
     """Check every key of a history for linearizability.
 
@@ -88,7 +111,6 @@ def check_history(
             added. Keys that are undecided at the limit are reported as unknown.
         initial: The initial value of every key as text in EDN. None means that the keys start absent. With `UNSTATED`,
             the possible initial values are inferred from the history.
-        strict: Whether a warning makes the verdict "invalid".
 
     Raises:
         Malformed: A value has the wrong type for its operation, or the history spells one key or value in two ways,
@@ -107,12 +129,16 @@ def check_history(
     for checker in checkers:
         result = checker.result
         assert result is not None
-        if result.verdict != VIOLATED:
-            refusals += find_unexplained_refusals(checker.operations)
-        if result.verdict == VIOLATED and checker.inference_error:
-            undecided[checker.key] = checker.inference_error  # an untried initial value may explain the history
-        elif result.verdict == VIOLATED:
+        if result.verdict == VIOLATED and not checker.inference_error:
             violations.append(_build_violation(checker, result))
+            continue
+        key_refusals = find_unexplained_refusals(checker.operations)
+        if violation := find_wrong_refusal(key_refusals):
+            violations.append(violation)
+            continue
+        refusals += key_refusals
+        if result.verdict == VIOLATED:
+            undecided[checker.key] = checker.inference_error  # an untried initial value may explain the history
         elif result.verdict == UNKNOWN:
             undecided[checker.key] = result.unknown_reason
         elif result.verdict == OK and checker.initial_values[0] not in result.valid_initial_values:
@@ -124,24 +150,25 @@ def check_history(
     }
     refusals.sort(key=lambda refusal: refusal.cas.completed_at)
     never_succeeded = _count_never_succeeded(operations) if operations.completed else {}
-    if violations:
-        verdict = NOT_LINEARIZABLE
-    elif strict and (refusals or never_succeeded):
-        verdict = INVALID
-    elif undecided or not operations.completed:
-        verdict = UNKNOWN
-    else:
-        verdict = LINEARIZABLE
+    reason = None if operations.completed else Reason.NO_SUCCESS
     steps = sum(checker.steps for checker in checkers)
     return HistoryResult(
-        verdict, tuple(violations), undecided, steps, required_initial_values, tuple(refusals), never_succeeded
+        tuple(violations), undecided, steps, required_initial_values, tuple(refusals), never_succeeded, reason
     )
+
+
+def find_wrong_refusal(refusals: Sequence[UnexplainedRefusal]) -> KeyViolation | None:
+    """Return the violation of the first of one key's refusals that no conflict can have caused."""
+    for cas, evidence, is_alone in refusals:
+        if is_alone:
+            return KeyViolation(cas.key, cas.completed_at, cas, grows=False, evidence=evidence)
+    return None
 
 
 def _count_never_succeeded(operations: Operations) -> dict[str, int]:
     """Count the completions of each operation type that has no success.
 
-    Such a history is still linearizable. The caller decides whether it is unknown, as in Jepsen's `stats` checker.
+    Such a history is still linearizable. The caller decides whether it is untested, as in Jepsen's `stats` checker.
     """
     keys = operations.by_key.values()
     unsuccessful = Counter(o.name for key in keys for o in key if o.outcome in ("fail", "info"))

@@ -52,7 +52,11 @@ def test_check_uses_the_initial_value(options, verdict):
         (
             [
                 *write_then_read(1),
-                *({"process": 0, "f": "cas", "value": [1, 2], "type": t} for t in ("invoke", "fail")),
+                {"process": 5, "f": "write", "value": 1, "type": "invoke"},
+                {"process": 0, "f": "cas", "value": [1, 2], "type": "invoke"},
+                {"process": 0, "f": "cas", "value": [1, 2], "type": "fail", "error": "precondition-failed"},
+                {"process": 5, "f": "write", "value": 1, "type": "ok"},
+                *operation(0, "cas", [1, 2]),
             ],
             True,
         ),

@@ -23,6 +23,7 @@ from cluster.check.reporting.witness_diagram import (
     format_value,
     wrap_to_width,
 )
+from cluster.check.workloads.report import REASON_TEXTS
 from cluster.telemetry.verdict import Verdict
 from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count
@@ -40,6 +41,7 @@ _SKIP_LABELS = {
     "answers to writes with a value of their own": "values in write responses",
 }
 _FAIL_HINT = "(`fail` means that the operation had no effect; record an unknown outcome, such as a timeout, as `info`)"
+_REFUSAL_HINT = "(record any other cause of a refusal under another error, such as txn-conflict)"
 _SEPARATE_FILES_HINT = (
     "(each file is checked separately; to combine the clients of one run: `cat FILE… | faultline check -`)"
 )
@@ -91,7 +93,11 @@ def format_details(
     if others:
         more = ", …" if len(others) > _UNDECIDED_KEYS_SHOWN_MAX else ""
         lines += ["", *wrap_to_width(f"also violated: {', '.join(others[:_UNDECIDED_KEYS_SHOWN_MAX])}{more}", width)]
+    if result.reason and not result.findings:
+        lines += wrap_to_width(REASON_TEXTS[result.reason].format(types=" or ".join(result.never_succeeded)), width)
     lines += _format_undecided_keys(operations, result, width)
+    if result.verdict == INVALID:
+        lines.append("--strict treats an unexplained refusal as a failure")
     for warning in list_warnings(result):
         lines += wrap_to_width(f"warning: {warning.name}: {warning.summary}", width)
     return lines + format_skipped(operations.passed_over, width)
@@ -121,6 +127,10 @@ def _format_headline(witness: Witness, width: int) -> list[str]:
     operation = culprit.operation
     at = f" at {operation.node}" if operation.node else ""
     key = f"key {witness.key}: " if witness.key else ""
+    if witness.reason and witness.reason.kind is ReasonKind.REFUSED:
+        cas = f"cas {format_value(operation.expect)} → {format_value(operation.value)}"
+        headline = f"{key}{cas} by process {operation.process}{at} {_describe_reason(witness.reason)}"
+        return [*wrap_to_width(headline, width), *wrap_to_width(_REFUSAL_HINT, width)]
     seen = ", whose effect was observed," if operation.outcome == "fail" else ""
     because = f": {_describe_reason(witness.reason)}" if witness.reason else ""
     return [
@@ -165,6 +175,11 @@ def _describe_reason(reason: Reason) -> str:
         other = f"the {operation.name} by process {operation.process} (line {operation.line})"
         other_value = format_value(observed_value(operation))
         return f"this operation requires the initial value {value}, but {other} requires {other_value}"
+    if reason.kind is ReasonKind.REFUSED:
+        return (
+            f"was refused for a wrong value, but the value had been {value} since the {operation.name} on line "
+            f"{operation.line}, and no other operation was in progress on this key"
+        )
     if reason.kind is ReasonKind.OVERWRITTEN:
         new = "a delete" if operation.value is None else format_value(operation.value)
         return f"{value} was overwritten by {new} (line {operation.line}) before this operation started"
@@ -185,8 +200,6 @@ def _format_undecided_keys(operations: Operations, result: HistoryResult, width:
         lines += wrap_to_width(f"undecided: {key or 'the register'}: {reason}", width)
     if len(others) > _UNDECIDED_KEYS_SHOWN_MAX:
         lines.append(f"undecided: {_describe_omitted_keys(len(others))}")
-    if not operations.completed:
-        lines.append("the history cannot be checked because no operation succeeded")
     if result.first_values:
         lines += _format_initial_values(result.first_values, len(operations.by_key), width)
     return lines
@@ -244,7 +257,7 @@ def list_warnings(result: HistoryResult) -> list[RegisterWarning]:
         for name, count in result.never_succeeded.items()
     ]
     if refusals := result.unexplained_refusals:
-        cas, evidence = refusals[0]
+        cas, evidence, _ = refusals[0]
         others = f" (and {format_count(len(refusals) - 1, 'more refusal')})" if len(refusals) > 1 else ""
         summary = _describe_refusal(refusals[0]) + others
         details = {"key": cas.key, "expect": cas.expect, "line": cas.line, "evidence_line": evidence.line}
@@ -253,11 +266,12 @@ def list_warnings(result: HistoryResult) -> list[RegisterWarning]:
 
 
 def _describe_refusal(refusal: UnexplainedRefusal) -> str:
-    cas, evidence = refusal
+    cas, evidence, _ = refusal
     subject = f"key {cas.key}" if cas.key else "the register"
     return (
         f"the cas by process {cas.process} (line {cas.line}) was refused, although {subject} had held the expected "
-        f"value {format_value(cas.expect)} since the {evidence.name} on line {evidence.line}"
+        f"value {format_value(cas.expect)} since the {evidence.name} on line {evidence.line}; "
+        "it may have conflicted with a concurrent operation"
     )
 
 
@@ -274,6 +288,7 @@ def build_json_report(
     """
     return {
         "verdict": result.verdict,
+        "reason": result.reason if not result.findings else None,
         "model": operations.model,
         "ops": operations.count,
         "keys": len(operations.by_key),

@@ -70,14 +70,15 @@ _HIERARCHY = {
     "strong-read-committed": _Row(("read-committed",), order="realtime"),
     "strong-snapshot-isolation": _Row(("snapshot-isolation",), order="realtime"),
     "strict-serializable": _Row(("serializable",), order="realtime"),
-    # Elle accepts these names, but prohibits no anomaly for them.
-    **dict.fromkeys(("view-serializable", "session-serializable", "1sr", "linearizable", "sequential"), _Row()),
+    # Elle accepts these names, but prohibits no anomaly for them. A check against one of them is vacuous.
+    **dict.fromkeys(("view-serializable", "session-serializable", "1sr", "sequential"), _Row()),
     **dict.fromkeys(("causal", "pram", "writes-follow-reads", "read-your-writes"), _Row()),
     **dict.fromkeys(("monotonic-reads", "monotonic-writes"), _Row()),
 }
 _ALIASES = {
     "conflict-serializable": "serializable",
     "strong-serializable": "strict-serializable",
+    "linearizable": "strict-serializable",  # of transactions; Elle has no rules for this name
     "pl-1": "read-uncommitted",
     "pl-2": "read-committed",
     "pl-2l": "monotonic-view",

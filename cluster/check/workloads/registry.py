@@ -24,7 +24,6 @@ from cluster.check.workloads.sets import check_set
 from cluster.check.workloads.txn.checker import check_list_append, check_rw_register
 from cluster.check.workloads.unique_ids import check_unique_ids
 from cluster.check.workloads.watches import check_watches
-from cluster.telemetry.verdict import Verdict
 
 _RARE_ATTEMPTS_MIN = 20  # faults hardly make so many fail in a row
 
@@ -92,7 +91,7 @@ def _require_successes(result: Result, operations: Sequence[Operation], rare: Se
     completed = {f for f, count in attempts.items() if f not in rare or count >= _RARE_ATTEMPTS_MIN}
     # Kafka's `crash` only replaces the client, and always ends as `info`.
     result = replace(result, never_succeeded=tuple(sorted(completed - succeeded - {"crash"})))
-    if result.verdict is Verdict.VIOLATION or (succeeded and not result.never_succeeded):
+    if result.anomalies or (succeeded and not result.never_succeeded):
         return result
     reason = Reason.TYPE_NEVER_SUCCEEDED if succeeded else Reason.NO_SUCCESS
-    return replace(result, verdict=Verdict.VACUOUS, reason=reason)
+    return replace(result, reason=reason)

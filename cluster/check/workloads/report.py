@@ -8,6 +8,7 @@ The text is not escaped for any output format.
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from cluster.check.workloads.consistency import MODELS
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.log_records import parse_poll_results
 from cluster.check.workloads.mvcc import describe_mvcc_operation
@@ -37,7 +38,7 @@ _CYCLE_SUMMARIES = {
     "G-nonadjacent": "cycle with nonadjacent anti-dependencies",
     "G2": "cycle with adjacent anti-dependencies",
 }
-_REASON_TEXTS = {
+REASON_TEXTS = {
     Reason.NO_SUCCESS: "no operation succeeded",
     Reason.TYPE_NEVER_SUCCEEDED: "no {types} operation succeeded",
     Reason.NO_WRITE: "no write succeeded",
@@ -55,6 +56,14 @@ _REASON_TEXTS = {
     Reason.TOO_MANY_IDS: "the history has too many IDs to compare",
     Reason.TOO_MANY_SUMS: "the adds with unknown outcomes have too many possible sums; use smaller deltas",
     Reason.REPEATED_WRITES: "a value was written to the same key twice, so that key was not checked; use unique values",
+    Reason.WRITES_NEVER_READ: "no read returned a written value, so the system may have discarded every write; "
+    "read the written keys more often",
+    Reason.UNCHECKED_MODEL: "isolation was not checked for {models}, which Elle does not define for transactions; "
+    "pass another --consistency, such as serializable or strong-session-serializable",
+    Reason.WRITE_ORDER_UNCHECKED: "the search for a valid order of the writes reached its limit; "
+    "use fewer clients, or read each key before writing it",
+    Reason.INCOMPLETE_RECORDING: "the recording is incomplete: its readable part shows no violation, but the "
+    "missing part may have one; check a whole copy, or record the run again",
 }
 # Templates for a `Dependency`, by kind and basis. The basis says how the order of two values of a key is known.
 _DEPENDENCY_TEMPLATES: dict[tuple[str, Basis | None], str] = {
@@ -82,7 +91,9 @@ def summarize_result(result: Result) -> str:
     if result.anomalies:
         return summarize_anomaly(result.anomalies[0])
     if result.reason:
-        return _REASON_TEXTS[result.reason].format(types=" or ".join(result.never_succeeded))
+        unchecked = [name for name in result.consistency if not MODELS[name].prohibited]
+        types = " or ".join(result.never_succeeded)
+        return REASON_TEXTS[result.reason].format(types=types, models=" or ".join(unchecked))
     if result.verdict is Verdict.VIOLATION:
         return f"--strict rejects the warning {summarize_anomaly(result.warnings[0])}"
     return "no anomalies"

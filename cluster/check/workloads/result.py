@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from cluster.check.workloads.history import Operation
-from cluster.telemetry.verdict import Verdict
+from cluster.telemetry.verdict import Finding, FindingKind, Verdict, decide
 
 
 class Reason(StrEnum):
@@ -27,6 +27,29 @@ class Reason(StrEnum):
     TOO_MANY_IDS = "too-many-ids"  # the history has too many generated IDs to compare
     TOO_MANY_SUMS = "too-many-sums"  # additions with unknown outcomes allow too many possible counter values
     REPEATED_WRITES = "repeated-writes"  # a value was written to one key twice, so that key was not checked
+    WRITES_NEVER_READ = "writes-never-read"  # every read returned the initial state
+    UNCHECKED_MODEL = "unchecked-model"  # a requested consistency model has no rules
+    WRITE_ORDER_UNCHECKED = "write-order-unchecked"  # the search for an order of the writes reached its limit
+    INCOMPLETE_RECORDING = "incomplete-recording"  # the recording is cut off or damaged
+
+    @property
+    def finding(self) -> Finding:
+        kind = FindingKind.UNTESTED if self in _UNTESTED_REASONS else FindingKind.UNEXPLAINED
+        return Finding(kind, self.value)
+
+
+_UNTESTED_REASONS = (
+    Reason.NO_SUCCESS,
+    Reason.TYPE_NEVER_SUCCEEDED,
+    Reason.NO_WRITE,
+    Reason.NO_READ,
+    Reason.NO_FINAL_READ,
+    Reason.NO_DEPENDENCY,
+    Reason.WRITES_NEVER_READ,
+    Reason.UNCHECKED_MODEL,
+)
+# A later read or poll can refute these, because the nodes may not have converged yet.
+_ANOMALIES_OF_THE_END = ("lost", "wrong-total", "unseen", "lost-write")
 
 
 class Basis(StrEnum):
@@ -87,17 +110,15 @@ class Result(msgspec.Struct, frozen=True):
     """The result of one check.
 
     Attributes:
-        anomalies: One entry per anomaly name. Empty unless the verdict is a violation, and also if only
-            `--strict` made it so.
-        reason: Why the verdict is `unknown` or `vacuous`. None for the other verdicts.
+        anomalies: One entry per anomaly name.
+        reason: Why a history without anomalies is not known to be valid.
         metrics: Counts and durations, such as `propagation_p99_ms`.
         consistency: The consistency models that were checked, for transactions.
         permitted: The names of anomalies that were found but that these models permit.
-        warnings: Irregularities that show no lost or wrong data. They affect the verdict only under `--strict`.
+        warnings: Irregularities that show no lost or wrong data. They affect the verdict only if `is_strict`.
         never_succeeded: The operation types that completed, but never successfully.
     """
 
-    verdict: Verdict
     anomalies: tuple[Anomaly, ...] = ()
     reason: Reason | None = None
     metrics: dict[str, int | float] = {}
@@ -105,9 +126,24 @@ class Result(msgspec.Struct, frozen=True):
     permitted: tuple[str, ...] = ()
     warnings: tuple[Anomaly, ...] = ()
     never_succeeded: tuple[str, ...] = ()
+    is_strict: bool = False
 
+    def list_findings(self) -> list[Finding]:
+        warning_kind = FindingKind.VIOLATED if self.is_strict else FindingKind.REMARK
+        findings = [Finding(FindingKind.VIOLATED, anomaly.name) for anomaly in self.anomalies]
+        findings += [Finding(warning_kind, warning.name) for warning in self.warnings]
+        if self.reason:
+            findings.append(self.reason.finding)
+        return findings
 
-_VACUOUS_REASONS = (Reason.NO_SUCCESS, Reason.NO_WRITE, Reason.NO_READ, Reason.NO_FINAL_READ, Reason.NO_DEPENDENCY)
+    @property
+    def verdict(self) -> Verdict:
+        return decide(self.list_findings()).kind
+
+    def without_end(self, reason: Reason) -> Result:
+        """Return what remains proven if the history lacks its end, for the given `reason`."""
+        proven = tuple(anomaly for anomaly in self.anomalies if anomaly.name not in _ANOMALIES_OF_THE_END)
+        return msgspec.structs.replace(self, anomalies=proven, reason=None if proven else reason)
 
 
 def build_result(
@@ -116,22 +152,7 @@ def build_result(
     metrics: dict[str, int | float] | None = None,
     warnings: Sequence[Anomaly] = (),
 ) -> Result:
-    """Derive the verdict. An anomaly takes precedence over a `reason` for an unknown or vacuous verdict."""
-    if anomalies:
-        verdict = Verdict.VIOLATION
-        reason = None
-    elif reason is None:
-        verdict = Verdict.PASS
-    else:
-        verdict = Verdict.VACUOUS if reason in _VACUOUS_REASONS else Verdict.UNKNOWN
-    return Result(verdict, tuple(anomalies), reason, metrics or {}, warnings=tuple(warnings))
-
-
-def reject_warnings(result: Result) -> Result:
-    """Apply `--strict`: turn a pass into a violation if it has warnings."""
-    if result.verdict is Verdict.PASS and result.warnings:
-        return msgspec.structs.replace(result, verdict=Verdict.VIOLATION)
-    return result
+    return Result(tuple(anomalies), None if anomalies else reason, metrics or {}, warnings=tuple(warnings))
 
 
 class AnomalyLog:

@@ -76,6 +76,7 @@ class _Checker:
         self._graph = Graph(self._transactions)
         self._orders_added = {""}
         self._unordered_writes: dict[Hashable, UnorderedWrites] = {}
+        self._has_reached_limit = False
 
     def check(self) -> Result:
         found = self._analyze_keys()
@@ -90,19 +91,15 @@ class _Checker:
         prohibited.sort(key=lambda anomaly: _REPORT_ORDER.index(_base_name(anomaly)))
         permitted = {anomaly.name for anomaly in found + cycles} - {anomaly.name for anomaly in prohibited}
 
-        for name in self._model_names:
-            if not MODELS[name].prohibited:
-                self._warnings.append(Anomaly("unchecked-model", (), {"model": name}))
         reason = None
         if not prohibited:
             for cycle in unproven_cycles:
                 self._warnings.append(Anomaly("unproven-cycle", cycle.operations, {"cycle": cycle.name}))
             reason = self._find_inconclusive_reason(permitted)
-            if reason is None and all(read.value in (key.initial, ()) for key in self._keys for read in key.reads):
-                self._warnings.append(Anomaly("writes-never-read", ()))
         for name in self._model_names:
             if not prohibited and reason is None:
                 prohibited = self._check_write_order(name)
+        reason = reason or self._find_unchecked_reason()
 
         metrics: dict[str, int | float] = {
             "committed": sum(transaction.is_committed for transaction in self._transactions),
@@ -170,8 +167,18 @@ class _Checker:
         # An anomaly that the models permit, such as a dirty read, also shows that transactions interacted.
         return None if self._graph.has_dependencies() or permitted else Reason.NO_DEPENDENCY
 
+    def _find_unchecked_reason(self) -> Reason | None:
+        """Return what the search for anomalies has left out, if anything."""
+        if self._has_reached_limit:
+            return Reason.WRITE_ORDER_UNCHECKED
+        if not all(model.prohibited for model in self._models):
+            return Reason.UNCHECKED_MODEL
+        if all(read.value in (key.initial, ()) for key in self._keys for read in key.reads):
+            return Reason.WRITES_NEVER_READ
+        return None
+
     def _check_write_order(self, model_name: str) -> list[Anomaly]:
-        """Return an anomaly if no order of the writes satisfies the model. Add a warning if that remains open."""
+        """Return an anomaly if no order of the writes satisfies the model."""
 
         def has_no_order(operations: list[Operation]) -> bool:
             checker = _Checker(operations, (model_name,), is_list_append=self._has_lists)
@@ -183,7 +190,7 @@ class _Checker:
             witness = shrink_history(self._transactions, has_no_order, has_lists=self._has_lists)
             return [Anomaly("no-valid-order", witness, {"model": model_name})]
         if outcome is SearchOutcome.LIMIT_REACHED:
-            self._warnings.append(Anomaly("write-order-unchecked", (), {"model": model_name}))
+            self._has_reached_limit = True
         return []
 
     def _try_to_order_writes(self, model: Model) -> SearchOutcome:

@@ -13,10 +13,6 @@ TRANSACTION_TEMPLATES = {
     "non-repeatable-read": "another transaction changed key {key} between two reads of one transaction: {values}",
     "no-valid-order": "no order of these transactions explains their reads under model {model}",
     "default-value": "a read of key {key} returned {value} instead of null, so that value counts as the initial state",
-    "writes-never-read": "no read returned a written value, so the system may have discarded every write",
     "unproven-cycle": "Elle reports {cycle} for these transactions, but the lists have forked, "
     "so the order of their appends is not known",
-    "unchecked-model": "isolation was not checked for model {model}, because Elle defines no anomalies for it",
-    "write-order-unchecked": "the search for an order of the writes that satisfies model {model} reached its limit; "
-    "use fewer clients, or read each key before writing it",
 }

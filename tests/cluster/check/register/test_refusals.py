@@ -40,7 +40,24 @@ def find(lines):
 )
 def test_refusal_is_reported_only_if_the_value_was_certain(records, expected):
     found = find(history(records.replace(";", "\n")))
-    assert [(cas.line, evidence.line) for cas, evidence in found] == expected
+    assert [(cas.line, evidence.line) for cas, evidence, _ in found] == expected
+
+
+@pytest.mark.parametrize(
+    ("records", "is_alone"),
+    [
+        (f"{WRITE_A}; {REFUSAL}", True),
+        (f"{WRITE_A}; 2 invoke w c; 2 fail w c; {REFUSAL}; 2 invoke w c", True),
+        (f"{WRITE_A}; 2 invoke r; {REFUSAL}; 2 ok r a", False),
+        (f"{WRITE_A}; 1 invoke c a b; 2 invoke w a; 2 ok w a; 1 fail c a b", False),
+        (f"{WRITE_A}; 2 invoke w c; 1 invoke c a b; 2 fail w c; 1 fail c a b", False),
+        (f"2 invoke w a; 2 info w a; {WRITE_A}; {REFUSAL}", False),
+        (f"2 invoke w a; {WRITE_A}; {REFUSAL}", False),
+    ],
+)
+def test_refusal_is_alone_only_if_it_cannot_be_a_conflict(records, is_alone):
+    [refusal] = find(history(records.replace(";", "\n")))
+    assert refusal.is_alone is is_alone
 
 
 @pytest.mark.parametrize("seed", range(5))
@@ -55,7 +72,7 @@ def test_brute_force_cannot_explain_a_reported_refusal():
     for _ in range(2_000):
         lines = random_history(rng, 8, 3, ["a", "b", "c"])
         lines = [replace(line, kind="fail") if (line.kind, line.f) == ("ok", "cas") else line for line in lines]
-        for cas, _ in find(lines):
+        for cas, *_ in find(lines):
             reported += linearizable(lines)
             invocation = lines[cas.invoked_at - 1]
             for other in {None, "a", "b", "c"} - {invocation.value[0]}:

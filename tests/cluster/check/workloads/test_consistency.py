@@ -12,7 +12,7 @@ CONSISTENT_VIEW = f"{COMMITTED} lost-update non-repeatable-read G-single"
 
 # Every name that Elle 0.2.2 accepts, the prohibited anomalies, and the required order.
 EXPECTED = [
-    ("1SR view-serializable session-serializable linearizable sequential causal PRAM", "", ""),
+    ("1SR view-serializable session-serializable sequential causal PRAM", "", ""),
     ("writes-follow-reads read-your-writes monotonic-reads monotonic-writes", "", ""),
     ("read-uncommitted PL-1", "G0", ""),
     ("read-committed PL-2 monotonic-atomic-view monotonic-view PL-2L monotonic-snapshot-read PL-MSR", COMMITTED, ""),
@@ -30,7 +30,7 @@ EXPECTED = [
     ("strong-read-uncommitted strong-PL-1", "G0", "realtime"),
     ("strong-read-committed strong-PL-2", COMMITTED, "realtime"),
     ("strong-snapshot-isolation", SNAPSHOT, "realtime"),
-    ("strict-serializable strong-serializable PL-SS", f"{SNAPSHOT} G2", "realtime"),
+    ("strict-serializable strong-serializable PL-SS linearizable", f"{SNAPSHOT} G2", "realtime"),
 ]
 
 

@@ -85,7 +85,7 @@ def test_anomaly_is_reported_from_its_level_upwards(
     for level in LEVELS:
         result = check(workload, operations, level)
         if LEVELS.index(level) < LEVELS.index(weakest):
-            assert result.verdict is Verdict.PASS
+            assert result.verdict is Verdict.PASS or result.reason is Reason.WRITES_NEVER_READ
         else:
             assert name in anomaly_names(result)
 
@@ -151,17 +151,22 @@ def test_witness_of_no_valid_order_has_only_the_necessary_transactions() -> None
     assert (anomaly.name, anomaly.operations) == ("no-valid-order", tuple(operations[100:103]))
 
 
-def test_search_that_reaches_its_limit_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_search_that_reaches_its_limit_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(schedule, "_WORK_RESERVE", 1)
     monkeypatch.setattr(schedule, "_WORK_PER_EVENT", 0)
     result = check(REGISTERS, build_history(calls_of(["w x 1", "w x 2", "r x 2"])))
-    assert (result.verdict, warning_names(result)) == (Verdict.PASS, ["write-order-unchecked"])
+    assert (result.verdict, result.reason) == (Verdict.UNKNOWN, Reason.WRITE_ORDER_UNCHECKED)
 
 
-def test_model_without_anomalies_is_a_warning_but_still_prohibits_wrong_data() -> None:
+def test_model_without_anomalies_is_vacuous_but_still_prohibits_wrong_data() -> None:
+    result = check(LISTS, build_history(calls_of(["append x 1", "r x [1]", "r x null"])), "sequential")
+    assert (result.verdict, result.reason) == (Verdict.VACUOUS, Reason.UNCHECKED_MODEL)
+    assert anomaly_names(check(LISTS, build_history(calls_of(["r x [7]"])), "sequential")) == {"never-written"}
+
+
+def test_linearizable_prohibits_a_stale_read() -> None:
     result = check(LISTS, build_history(calls_of(["append x 1", "r x [1]", "r x null"])), "linearizable")
-    assert (result.verdict, warning_names(result)) == (Verdict.PASS, ["unchecked-model"])
-    assert anomaly_names(check(LISTS, build_history(calls_of(["r x [7]"])), "linearizable")) == {"never-written"}
+    assert (anomaly_names(result), result.consistency) == ({"G-single-realtime"}, ("strict-serializable",))
 
 
 def test_cycle_that_assumes_one_order_of_forked_lists_is_a_warning() -> None:
@@ -230,9 +235,9 @@ def test_zero_is_never_written_unless_it_is_the_only_default(other_read: str) ->
     assert anomaly_names(result) == {"never-written"}
 
 
-def test_system_that_discards_every_write_gets_a_warning_if_the_model_permits_it() -> None:
+def test_system_that_discards_every_write_is_vacuous_if_the_model_permits_it() -> None:
     result = check(REGISTERS, build_history(calls_of(["w x 1", "r x null"])), COMMITTED)
-    assert (result.verdict, warning_names(result)) == (Verdict.PASS, ["writes-never-read"])
+    assert (result.verdict, result.reason) == (Verdict.VACUOUS, Reason.WRITES_NEVER_READ)
 
 
 def test_history_without_dependencies_is_vacuous() -> None:

@@ -144,7 +144,8 @@ async def test_nemesis_that_injected_nothing_is_vacuous_unless_a_violation_ended
 @pytest.mark.parametrize("succeeds_later", [False, True])
 async def test_every_operation_type_needs_one_success(outcome, error, succeeds_later):
     run = Run()
-    run.operate("cas", ("1", "1"), outcome, ("1", "1"), error, process=2)
+    values = ("2" if error == NOT_SWAPPED else "1", "1")
+    run.operate("cas", values, outcome, values, error, process=2)
     if succeeds_later:
         run.operate("cas", ("1", "1"), "ok", ("1", "1"))
     reason = (await run.finish()).traffic.result.vacuous_reason
@@ -165,16 +166,24 @@ async def test_late_response_reduces_availability():
     assert (await run.finish()).checks["availability"].state == "violated"
 
 
-@pytest.mark.parametrize(("expected", "warnings"), [("1", 1), ("2", 0)])
+@pytest.mark.parametrize(
+    ("expected", "may_conflict", "state", "warnings"),
+    [("1", False, "violated", 0), ("1", True, "ok", 1), ("2", False, "ok", 0)],
+)
 @pytest.mark.parametrize("other_keys", [0, 30])
-async def test_refused_cas_of_the_current_value_is_a_warning(expected, warnings, other_keys):
+async def test_refused_cas_of_the_current_value_is_a_violation_unless_it_may_be_a_conflict(
+    expected, may_conflict, state, warnings, other_keys
+):
     run = Run()
+    if may_conflict:
+        run.operate("write", ("1",), "info", ("1",), "timeout", process=2)
     run.operate("cas", (expected, "3"), "fail", (expected, "3"), NOT_SWAPPED)
     for key in range(1, other_keys):
         run.operate("write", ("1",), "ok", ("1",), key=str(key))
     view = await run.finish()
     assert ["refused a cas" in each.text for each in list_warnings(view)] == [True] * warnings
-    assert view.checks["linearizable"].state == "ok"
+    assert view.checks["linearizable"].state == state
+    assert ("refused a cas" in view.checks["linearizable"].evidence) is (state == "violated")
 
 
 @pytest.mark.parametrize(("has_warning", "state"), [(False, "ok"), (True, "violated")])

@@ -5,10 +5,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.check.reporting import registers
 from cluster.lab.session.journal import HistoryFile, Journal
-from cluster.telemetry.events import SupervisorTick
+from cluster.telemetry.events import LabClosed, SupervisorTick
 from cluster.telemetry.history.history_line import RESET_OPERATION, HistoryLine
 from tests.cluster.check.objects import Store, text
 from tests.cluster.telemetry.sample_events import opened
@@ -72,27 +73,44 @@ REFUSED = """\
         ("nil", False),
     ],
 )
-def test_warnings_leave_the_history_linearizable(tmp_path, capsys, error, is_refusal):
-    assert check(tmp_path, REFUSED.replace("ERROR", error), "--json") == 0
+def test_only_a_claimed_mismatch_is_a_violation(tmp_path, capsys, error, is_refusal):
+    assert check(tmp_path, REFUSED.replace("ERROR", error), "--json") == is_refusal
     report = json.loads(capsys.readouterr().out)
-    assert report["verdict"] == "linearizable"
-    expected = {"never-succeeded": {"f": "cas"}}
+    assert report["verdict"] == ("not-linearizable" if is_refusal else "linearizable")
     if is_refusal:
-        expected["unexplained-refusal"] = {"key": "", "expect": "1", "line": 3, "evidence_line": 1}
-    assert {warning["name"]: warning["details"] for warning in report["warnings"]} == expected
+        assert report["witness"]["reason"] == {"kind": "refused", "value": "1", "line": 1}
+        assert [each["culprit"] for each in report["witness"]["operations"]] == [False, True]
 
 
-def test_strict_fails_only_with_warnings(tmp_path, capsys):
-    assert check(tmp_path, REFUSED.replace("ERROR", "nil"), "--strict") == 1
+def test_wrong_refusal_is_explained(tmp_path, capsys):
+    assert check(tmp_path, REFUSED.replace("ERROR", ":precondition-failed")) == 1
+    out = " ".join(capsys.readouterr().out.split())
+    assert "cas 1 → 2 by process 1 was refused for a wrong value, but the value had been 1 since the write on" in out
+    assert "├ a write 1 ┤" in out
+
+
+def test_refusal_that_may_be_a_conflict_fails_only_a_strict_check(tmp_path, capsys):
+    history = "{:process 2, :type :invoke, :f :write, :value 1}\n" + REFUSED.replace("ERROR", ":precondition-failed")
+    assert check(tmp_path, history) == 0
+    out = " ".join(capsys.readouterr().out.split())
+    assert "(line 4) was refused, although the register had held the expected value 1 since the write on line 2" in out
+    assert check(tmp_path, history, "--strict") == 1
     assert ": INVALID  (" in capsys.readouterr().out
     assert check(tmp_path, GOOD, "--strict") == 0
 
 
-def test_warnings_are_printed(tmp_path, capsys):
-    assert check(tmp_path, REFUSED.replace("ERROR", ":precondition-failed")) == 0
-    out = " ".join(capsys.readouterr().out.split())
-    assert "warning: never-succeeded: no cas succeeded in 1 attempt" in out
-    assert "(line 3) was refused, although the register had held the expected value 1 since the write on line 1" in out
+@pytest.mark.parametrize(("attempts", "code"), [(19, 0), (20, 3)])
+def test_cas_must_succeed_if_it_was_tried_often(tmp_path, attempts, code):
+    records = [{"f": "write", "value": 1, "type": kind} for kind in ("invoke", "ok")]
+    records += [{"f": "cas", "value": [7, 8], "type": kind} for kind in ("invoke", "fail")] * attempts
+    assert check(tmp_path, "".join(f"{json.dumps({'process': 0, **each})}\n" for each in records)) == code
+
+
+def test_store_that_rejects_every_write_does_not_pass(tmp_path, capsys):
+    records = [(":invoke", "write", 1), (":fail", "write", 1), (":invoke", "read", "nil"), (":ok", "read", "nil")]
+    history = "".join(f"{{:process 0, :type {kind}, :f :{f}, :value {value}}}\n" for kind, f, value in records)
+    assert check(tmp_path, history) == 3
+    assert "no write operation succeeded" in capsys.readouterr().out
 
 
 def test_violation_is_reported_with_a_diagram(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -436,6 +454,7 @@ def test_a_recording_and_its_exported_history_have_one_verdict(
         file.write(line)
         if number % 4 == 0:
             journal.flush()
+    journal.write(LabClosed(99, True, "over"))
     journal.close()
     file.close()
     assert complaints == []
@@ -446,7 +465,7 @@ def test_a_recording_and_its_exported_history_have_one_verdict(
     exported = capsys.readouterr().out
     assert exported == history.read_text()
     assert run(["export", str(recording)]) == 0
-    assert len(capsys.readouterr().out.splitlines()) == 1 + len(lines), "the events alone, as many as were written"
+    assert len(capsys.readouterr().out.splitlines()) == 2 + len(lines), "the events alone, as many as were written"
 
 
 def test_a_compressed_recording_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -480,6 +499,59 @@ def test_recording_starts_empty_and_after_each_reset(tmp_path: Path) -> None:
     assert run(["check", str(history)]) == 1
 
 
+def record(tmp_path, lines, *, is_closed, workload=""):
+    path = tmp_path / "run.flt"
+    journal = Journal(str(path), pytest.fail)
+    journal.write(replace(opened(), workload=workload))
+    journal.flush()
+    for line in lines:
+        journal.write_history(line)
+    journal.flush()
+    if is_closed:
+        journal.write(LabClosed(99, True, "over"))
+    journal.close()
+    return path
+
+
+def operate(f, value, result, at_us, **fields):
+    return [
+        HistoryLine(1, "invoke", f, "x", value, at_us, "n1", **fields),
+        HistoryLine(1, "ok", f, "x", result, at_us + 1, "n1", **fields),
+    ]
+
+
+@pytest.mark.parametrize(("seen", "whole_code", "cut_code"), [("a", 0, 3), ("b", 1, 1)])
+def test_cut_recording_is_unknown_unless_it_shows_a_violation(tmp_path, capsys, seen, whole_code, cut_code):
+    lines = operate("write", ("a",), ("a",), 10) + operate("read", (), (seen,), 20)
+    assert run(["check", str(record(tmp_path, lines, is_closed=False))]) == cut_code
+    assert ("the recording is incomplete" in capsys.readouterr().out) is (cut_code == 3)
+    (tmp_path / "run.flt").unlink()
+    path = record(tmp_path, lines, is_closed=True)
+    assert run(["check", str(path)]) == whole_code
+    path.write_bytes(path.read_bytes() + b"\0\0")  # a frame can follow the lab's last event
+    assert run(["check", str(path)]) == cut_code
+
+
+@pytest.mark.parametrize(
+    ("seen", "is_final", "is_closed", "verdict", "reason"),
+    [
+        ("[]", True, True, "invalid", None),
+        ("[]", True, False, "unknown", "incomplete-recording"),
+        ("[]", False, True, "vacuous", "no-final-read"),
+        ("[1]", True, False, "unknown", "incomplete-recording"),
+        ("[1,7]", False, False, "invalid", None),
+    ],
+)
+def test_element_is_lost_only_if_the_recording_has_the_last_final_reads(
+    tmp_path, capsys, seen, is_final, is_closed, verdict, reason
+):
+    lines = operate("add", ("1",), ("1",), 10) + operate("read", ("null",), (seen,), 20, is_final=is_final)
+    lines = [replace(line, key="", is_json=True) for line in lines]
+    run(["check", str(record(tmp_path, lines, is_closed=is_closed, workload="g-set")), "--json"])
+    report = json.loads(capsys.readouterr().out)
+    assert (report["verdict"], report["reason"]) == (verdict, reason)
+
+
 def test_recording_with_a_gap_is_rejected(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     recording = tmp_path / "drill.flt"
     journal = Journal(str(recording), [].append)
@@ -487,6 +559,7 @@ def test_recording_with_a_gap_is_rejected(tmp_path: Path, capsys: pytest.Capture
     journal.flush()
     for line in LINES:
         journal.write_history(line)
+    journal.write(LabClosed(99, True, "over"))
     journal.close()
     assert run(["check", str(recording)]) == 0
     damaged = bytearray(recording.read_bytes())

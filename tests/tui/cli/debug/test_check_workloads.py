@@ -9,6 +9,7 @@ import pytest
 
 from cluster.lab.session.history_files import CheckObserver, CheckOptions, check_text
 from cluster.lab.session.journal import Journal
+from cluster.telemetry.events import LabClosed
 from cluster.telemetry.history.history_line import HistoryLine
 from tests.cluster.telemetry.sample_events import opened
 from tests.tui.cli.debug.test_check import GOOD, check
@@ -102,8 +103,9 @@ def test_cycle_is_explained_in_text_and_json(tmp_path: Path, capsys: Capture) ->
 
 
 def test_consistency_option_selects_the_models(tmp_path: Path) -> None:
-    history = write_history("txn-list-append", is_valid=False)
+    history = json_history(*[("txn", [step], [step]) for step in (["append", 1, 1], ["r", 1, [1]], ["r", 1, None])])
     assert check(tmp_path, history, "--consistency", "Serializable") == 0
+    assert check(tmp_path, history, "--consistency", "serializable,causal") == 3
     assert check(tmp_path, history, "--consistency-models", "serializable,strong-snapshot-isolation") == 1
 
 
@@ -168,7 +170,9 @@ def write_recording(path: Path, operations: list[tuple[str, Any, Any]], **run_fi
     journal.write(msgspec.structs.replace(opened(), **run_fields))
     for at_us, record in enumerate(map(json.loads, json_history(*operations).splitlines())):
         fields = {"kind": record["type"], "f": record["f"], "value": (json.dumps(record["value"]),)}
+        fields["is_final"] = record["f"] == "read"
         journal.write_history(HistoryLine(at_us=at_us, process=1, key="", node="n0", is_json=True, **fields))
+    journal.write(LabClosed(99, True, "over"))
     journal.close()
     return str(path)
 
@@ -180,7 +184,7 @@ def test_recording_names_its_workload(tmp_path: Path, capsys: Capture) -> None:
 
 
 def test_recording_sets_the_default_consistency_models(tmp_path: Path) -> None:
-    stale_read = [("txn", [step], [step]) for step in (["w", 1, 1], ["r", 1, None])]
+    stale_read = [("txn", [step], [step]) for step in (["w", 1, 1], ["r", 1, 1], ["r", 1, None])]
     path = write_recording(tmp_path / "own.flt", stale_read, workload="txn-rw-register", consistency=("serializable",))
     assert run(["check", path]) == 0
     assert run(["check", path, "--consistency", "strict-serializable"]) == 1
