@@ -15,7 +15,6 @@ Invariants:
 import json
 import re
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from decimal import MIN_EMIN, Decimal, InvalidOperation, localcontext
 from functools import lru_cache
 from typing import Any
@@ -103,8 +102,9 @@ _CHARACTER_NAMES = {"\t": "tab", "\r": "return", "\n": "newline", "\b": "backspa
 _INSTANT = re.compile(
     r"""(?aix) (?P<year>\d{4}) (?: -(?P<month>\d\d) (?: -(?P<day>\d\d)
     (?: T(?P<hour>\d\d) (?: :(?P<minute>\d\d) (?: :(?P<second>\d\d) (?P<fraction>\.\d+)? )? )? )? )? )?
-    (?P<offset> Z | [-+]\d\d:\d\d )?"""
+    (?: Z | (?P<sign>[-+]) (?P<offset_hour>[01]\d|2[0-3]) : (?P<offset_minute>[0-5]\d) )?"""
 )
+_MINUTES_PER_DAY = 24 * 60
 _SEQUENCE_OPENERS = ("[", "(")
 _CLOSING_BRACKETS = {"[": "]", "(": ")", "{": "}", "#{": "}"}
 _CONSTANTS = {"nil": None, "true": True, "false": False}
@@ -301,15 +301,37 @@ def _normalize_instant(text: str) -> str:
     if found is None:
         return text
     parts = found.groupdict("")
-    day = f"{parts['year']}-{parts['month'] or '01'}-{parts['day'] or '01'}"
-    minute = f"{day}T{parts['hour'] or '00'}:{parts['minute'] or '00'}{parts['offset'].upper() or 'Z'}"
-    try:
-        in_utc = datetime.fromisoformat(minute).astimezone(UTC)
-    except ValueError, OverflowError:
+    year = int(parts["year"])
+    month = int(parts["month"] or 1)
+    day = int(parts["day"] or 1)
+    if not (1 <= month <= 12 and 1 <= day <= _count_days(year, month)):
         return text
-    # The seconds stay text, because a `datetime` holds neither nanoseconds nor a leap second.
+    minutes = int(parts["hour"] or 0) * 60 + int(parts["minute"] or 0)
+    offset = int(parts["offset_hour"] or 0) * 60 + int(parts["offset_minute"] or 0)
+    minutes += offset if parts["sign"] == "-" else -offset
+    days, minutes = divmod(minutes, _MINUTES_PER_DAY)
+    date = _format_date(year, month, day + days)
     fraction = parts["fraction"].rstrip("0").removesuffix(".")
-    return f"{in_utc:%Y-%m-%dT%H:%M}:{parts['second'] or '00'}{fraction}Z"
+    return f"{date}T{minutes // 60:02}:{minutes % 60:02}:{parts['second'] or '00'}{fraction}Z"
+
+
+def _format_date(year: int, month: int, day: int) -> str:
+    """Format a date whose `day` may lie just outside its month."""
+    if day < 1:
+        year, month = (year, month - 1) if month > 1 else (year - 1, 12)
+        day += _count_days(year, month)
+    elif day > _count_days(year, month):
+        day -= _count_days(year, month)
+        year, month = (year, month + 1) if month < 12 else (year + 1, 1)
+    return f"{year:04}-{month:02}-{day:02}"
+
+
+def _count_days(year: int, month: int) -> int:
+    """Return the length of a month. Pure modules may not import `datetime`, which can read the clock."""
+    if month != 2:
+        return 30 if month in (4, 6, 9, 11) else 31
+    is_leap_year = year % 4 == 0 and (year % 100 != 0 or year % 400 == 0)
+    return 29 if is_leap_year else 28
 
 
 def _close_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
