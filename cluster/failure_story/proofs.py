@@ -16,7 +16,7 @@ from cluster.telemetry.display.check_names import NO_CRASHES, display_check
 from cluster.telemetry.event_types.reported_state import StateViolated
 from cluster.telemetry.event_types.run_results import CitedOperation
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.telemetry.history.history_line import LOST_AFTER_US, SINGLE_WRITER_KEY_PREFIX, HistoryLine
+from cluster.telemetry.history.history_line import LOST_AFTER_US, NOT_SWAPPED, SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.reducers.freeze import lab_duration_us
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_duration
@@ -177,6 +177,10 @@ def _describe_register(cited: _Cited, operations: Sequence[Operation]) -> Failur
     culprit = next((operation for each, operation in cited if each.is_culprit), cited[-1][1])
     history = [each for each in operations if each.request.key == culprit.request.key]
     wrong = _describe_operation(culprit, is_wrong=True)
+    # A refused cas is also the culprit if its effect was observed, but that is seen during the cas.
+    is_after_the_others = all(each is culprit or each.result.at_us <= culprit.request.at_us for _, each in cited)
+    if culprit.result.error == NOT_SWAPPED and is_after_the_others:
+        return _describe_refusal(cited[0][1], culprit)
     if write := _find_missed_write(culprit, history):
         headline, hits = _classify_miss(write, culprit, history)
         shown = (_describe_operation(write), wrong, *map(_describe_result, hits))
@@ -184,6 +188,14 @@ def _describe_register(cited: _Cited, operations: Sequence[Operation]) -> Failur
     lines = [_describe_operation(operation) for _, operation in cited if operation is not culprit]
     lines.append(replace(wrong, text=f"{wrong.text}, which no order of the operations allows"))
     return FailureStory(_LINEARIZABILITY, f"Key {culprit.request.key} is not linearizable.", tuple(lines))
+
+
+def _describe_refusal(evidence: Operation, cas: Operation) -> FailureStory:
+    wrong = _describe_operation(cas, is_wrong=True)
+    lines = (_describe_operation(evidence), replace(wrong, text=f"{wrong.text}, claiming that the value differs"))
+    headline = f"A cas was refused, although key {cas.request.key} had the expected value."
+    remark = "No other value was written in between, and no other operation on that key was in progress."
+    return FailureStory(_LINEARIZABILITY, headline, lines, remark)
 
 
 def _find_missed_write(culprit: Operation, history: Sequence[Operation]) -> Operation | None:

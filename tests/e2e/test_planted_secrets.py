@@ -172,7 +172,7 @@ class User:
 
     def read_back(self, path: str) -> str:
         """Run the commands that show a recording or a repro, and return its events."""
-        self.run("replay", path, "--lines", codes=(0, 1))
+        self.run("replay", path, "--lines", codes=(0, 1, 3))
         return self.run("export", path, codes=(0,))
 
     def list_leaks(self) -> list[tuple[str, bytes]]:

@@ -28,6 +28,8 @@ class ReasonKind(StrEnum):
     OVERWRITTEN = "overwritten"
     # The value can only be the key's initial value, but `Reason.operation` observed a different initial value.
     INITIAL_VALUE_CONFLICT = "initial"
+    # The culprit is a CAS that was refused, although the key had held the expected value since `Reason.operation`.
+    REFUSED = "refused"
 
 
 class Reason(msgspec.Struct, frozen=True):

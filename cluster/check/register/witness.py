@@ -79,6 +79,8 @@ def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> W
     """Build the witness of a violation from all operations on its key."""
     history = history_prefix(operations, violation.place)
     culprit = violation.operation
+    if violation.evidence is not None:
+        return _build_refusal_witness(culprit, violation.evidence, len(history))
     kept = _find_witness_operations(violation, history, culprit)
     numbers = {o.number for o in kept or _last_operations(history, culprit)} | {culprit.number}
     reason = find_reason(violation, operations, [o for o in history if o.number in numbers])
@@ -101,6 +103,22 @@ def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> W
     return Witness(
         violation.key, value_before, skipped + len(recent_history) - len(shown), shown, reason, kept is not None
     )
+
+
+def _build_refusal_witness(cas: Operation, evidence: Operation, operation_count: int) -> Witness:
+    shown = tuple(
+        WitnessOperation(
+            operation=each,
+            invoked_at=each.invoked_at,
+            returned_at=each.completed_at,
+            is_culprit=each is cas,
+            possible_values=(cas.expect,) if each is cas else None,
+        )
+        for each in (evidence, cas)
+    )
+    value_before = None if evidence.f == "write" else observed_value(evidence)  # a write does not depend on it
+    reason = Reason(ReasonKind.REFUSED, cas.expect, evidence)
+    return Witness(cas.key, value_before, operation_count - len(shown), shown, reason)
 
 
 def _build_witness_operation(

@@ -9,13 +9,12 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from cluster.check.formats.entry import HistoryEntry, Malformed
-from cluster.check.history_checker import LINEARIZABLE, STEPS_MAX, check_history
+from cluster.check.history_checker import STEPS_MAX, HistoryResult, check_history
 from cluster.check.models import Value
 from cluster.check.operations import Operations, build_operations, build_operations_streaming
 from cluster.check.register.initial_values import UNSTATED
 from cluster.check.reporting.registers import RegisterReport
 from cluster.check.reporting.workloads import WorkloadReport
-from cluster.check.violation import UNKNOWN
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.loading import (
     detect_workload,
@@ -26,7 +25,7 @@ from cluster.check.workloads.loading import (
 )
 from cluster.check.workloads.log_records import is_unrecorded
 from cluster.check.workloads.registry import WORKLOADS, check_workload
-from cluster.check.workloads.result import reject_warnings
+from cluster.check.workloads.result import Reason
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.lab.session.history_input import (
     TEXT_SOURCE_NAME,
@@ -38,6 +37,7 @@ from cluster.lab.session.history_input import (
 from cluster.text.plaintext import TextDecodeError
 
 REGISTER_WORKLOAD = "lin-kv"
+_CAS_ATTEMPTS_MIN = 20  # in a short run of a correct store, each cas may expect a value that the key lacks
 
 
 class CheckOptions(NamedTuple):
@@ -158,8 +158,11 @@ def _check_workload(
         result = check_workload(workload, operations, options.consistency or recorded_models)
     if history.recorded_workload is None:
         result = warn_if_unfinished(result, operations)
-    if options.strict:
-        result = reject_warnings(result)
+    elif history.is_incomplete_recording:
+        result = result.without_end(Reason.INCOMPLETE_RECORDING)
+    elif result.anomalies and not any(operation.is_final for operation in operations):  # the lab was interrupted
+        result = result.without_end(Reason.NO_FINAL_READ)
+    result = replace(result, is_strict=options.strict)
     return WorkloadReport(workload, len(operations), result, dict(history.skipped), _elapsed_ms(started_s))
 
 
@@ -176,13 +179,24 @@ def _check_registers(
     starts_empty = history.recorded_workload is not None or history.is_maelstrom
     initial = None if starts_empty and options.initial == UNSTATED else options.initial
     report_progress = observer.start_register_check(operations.count)
-    result = check_history(operations, options.steps_max, initial, report_progress, options.strict)
-    # Maelstrom, whose histories have keys, requires one success of every operation type. The single-register histories
-    # of Knossos and Porcupine are published as linearizable without that.
-    has_keys = any(operations.by_key)
-    if history.is_jepsen and has_keys and result.never_succeeded and result.verdict == LINEARIZABLE:
-        result = replace(result, verdict=UNKNOWN)
+    result = check_history(operations, options.steps_max, initial, report_progress)
+    result = replace(result, reason=_find_reason(history, operations, result), is_strict=options.strict)
     return RegisterReport(operations, result, _elapsed_ms(started_s))
+
+
+def _find_reason(history: OpenHistory, operations: Operations, result: HistoryResult) -> Reason | None:
+    """Return why a history of registers cannot pass, even if it is linearizable."""
+    if history.is_incomplete_recording:
+        return Reason.INCOMPLETE_RECORDING
+    untested = set(result.never_succeeded)
+    if history.is_jepsen:
+        # Maelstrom, whose histories have keys, requires a success of every type. Knossos and Porcupine do not.
+        needs_cas = any(operations.by_key)
+    else:
+        needs_cas = result.never_succeeded.get("cas", 0) >= _CAS_ATTEMPTS_MIN
+    if not needs_cas:
+        untested.discard("cas")
+    return Reason.TYPE_NEVER_SUCCEEDED if untested else result.reason
 
 
 def _elapsed_ms(started_s: float) -> float:

@@ -34,6 +34,7 @@ class RecordedWorkload(NamedTuple):
 
     workload: str = ""
     consistency: tuple[str, ...] = ()
+    is_complete: bool = True  # False if the recording is cut off or damaged
 
 
 class OpenHistory(NamedTuple):
@@ -51,6 +52,10 @@ class OpenHistory(NamedTuple):
         """Free the text of a partly read history."""
         if isinstance(self.parser, Generator):
             self.parser.close()
+
+    @property
+    def is_incomplete_recording(self) -> bool:
+        return self.recorded_workload is not None and not self.recorded_workload.is_complete
 
     @property
     def display_name(self) -> str:
@@ -133,6 +138,7 @@ def _read_recording(
         run = (
             RecordedWorkload(first.workload, first.consistency) if isinstance(first, LabOpened) else RecordedWorkload()
         )
+        run = run._replace(is_complete=recording.is_complete)
         servers = first.servers if names_servers and isinstance(first, LabOpened) else ()
         names = {server.node: server.name for server in servers}
         lines = (replace(line, node=names[line.node]) if line.node in names else line for line in recording.history())

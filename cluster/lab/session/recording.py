@@ -188,7 +188,7 @@ class Recording:
         self._chapter_events = index.chapter_events
         self._turns = index.turns
         self._skips = index.skips
-        self.is_complete = index.is_closed and not index.damaged
+        self.is_complete = index.is_closed and not (index.damaged or index.stop_reason)
         events = self.event_count if self.frames else 0
         damage_note = (
             f"damaged frames skipped: {index.damaged}, the first at offset {index.damaged_from}"

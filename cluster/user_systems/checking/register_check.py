@@ -7,10 +7,11 @@ the end, the slower *batch checker* (`cluster.check.history_checker`) decides th
 from collections import Counter
 
 from cluster.check.formats.jsonl import entries_of_recording
-from cluster.check.history_checker import LINEARIZABLE, check_history
+from cluster.check.history_checker import LINEARIZABLE, KeyViolation, check_history, find_wrong_refusal
 from cluster.check.live_checker import VIOLATIONS_MAX, LiveChecker
 from cluster.check.operations import Operation, build_operations
 from cluster.check.register.bounds import Bounds
+from cluster.check.register.reasons import ReasonKind
 from cluster.check.register.refusals import UnexplainedRefusal, find_unexplained_refusals
 from cluster.check.register.witness import Witness, WitnessOperation, build_witness
 from cluster.check.violation import OK, VIOLATED, CheckStatus
@@ -44,6 +45,7 @@ class RegisterCheck:
         self._has_final_read = False
         self._first_refusal: UnexplainedRefusal | None = None
         self._refusal_count = 0
+        self._wrong_refusal: FinalResult | None = None  # the first that is a violation
 
     def feed(self, line: HistoryLine) -> None:
         self._checker.feed(line)
@@ -74,23 +76,22 @@ class RegisterCheck:
             self._incomplete.add(key)
 
     def _find_refusals(self, key: str, lines: list[HistoryLine]) -> None:
-        """Count the compare-and-set operations that were refused although the key had the expected value."""
+        """Find the compare-and-set operations that were refused although the key had the expected value."""
         if key not in self._incomplete and any(line.error == NOT_SWAPPED for line in lines):
             for operations in build_operations(entries_of_recording(lines)).by_key.values():
                 refusals = find_unexplained_refusals(operations)
+                if violation := find_wrong_refusal(refusals):
+                    self._wrong_refusal = self._wrong_refusal or self._explain(violation, operations, lines)
+                    continue
                 self._first_refusal = self._first_refusal or next(iter(refusals), None)
                 self._refusal_count += len(refusals)
 
     def _describe_refusals(self) -> tuple[str, ...]:
         if self._first_refusal is None:
             return ()
-        cas, evidence = self._first_refusal
+        cas, evidence, _ = self._first_refusal
         similar = f" (and {self._refusal_count - 1} similar)" if self._refusal_count > 1 else ""
-        before = _describe_action(evidence.f, _values_of(evidence))
-        return (
-            f"{cas.node} refused a cas of c{cas.process} that expected {_unquote(cas.expect)}, although "
-            f"c{evidence.process} {before} and no other value was written since{similar}",
-        )
+        return (_describe_refusal(cas, evidence) + similar,)
 
     def _violated_or_undecided_keys(self) -> list[str]:
         checker = self._checker
@@ -119,6 +120,8 @@ class RegisterCheck:
         result = self._check_remaining_keys()
         for key, lines in (self._suspect | self._recent).items():
             self._find_refusals(key, lines)
+        if self._wrong_refusal and result.status.state != VIOLATED:  # a wrong value says more, and can cause a refusal
+            result = self._wrong_refusal
         return result._replace(warnings=self._describe_refusals())
 
     def _check_remaining_keys(self) -> FinalResult:
@@ -136,19 +139,33 @@ class RegisterCheck:
         result = check_history(operations)
         if result.findings:
             finding = result.findings[0]
-            witness = build_witness(finding, operations.by_key[finding.key])
-            culprit = finding.operation
-            detail = ViolationDetail(
-                (culprit.node,), _unquote(finding.key) or "", _values_of(culprit), culprit.f, int(culprit.process)
-            )
-            # Row 0 is the witness's heading.
-            cited = tuple(_cite(row, entry, lines) for row, entry in enumerate(witness.operations, 1))
-            rows = _describe_witness(witness, cited)
-            return FinalResult(self._build_violated_status(detail), rows, vacuous, cited=cited)
+            return self._explain(finding, operations.by_key[finding.key], lines)._replace(vacuous_reason=vacuous)
         covers_all_unknown = len(keys) < VIOLATIONS_MAX and checker.key_count < Bounds().keys_max
         if result.verdict == LINEARIZABLE and not checker.violations and covers_all_unknown:
             status = CheckStatus(OK, status.checked, "")
         return FinalResult(status, live_witness, vacuous)
+
+    def _explain(self, violation: KeyViolation, operations: list[Operation], lines: list[HistoryLine]) -> FinalResult:
+        """Build the status and the witness of a violation. Its key's `operations` were built from `lines`."""
+        witness = build_witness(violation, operations)
+        culprit = violation.operation
+        # Row 0 is the witness's heading.
+        cited = tuple(_cite(row, entry, lines) for row, entry in enumerate(witness.operations, 1))
+        key = _unquote(violation.key) or ""
+        detail = ViolationDetail((culprit.node,), key, _values_of(culprit), culprit.f, int(culprit.process))
+        status = self._build_violated_status(detail)
+        if violation.evidence is not None:
+            refusal = _describe_refusal(culprit, violation.evidence)
+            status = status._replace(evidence=f"key {key} is not linearizable: {refusal}")
+        return FinalResult(status, _describe_witness(witness, cited), cited=cited)
+
+
+def _describe_refusal(cas: Operation, evidence: Operation) -> str:
+    before = _describe_action(evidence.f, _values_of(evidence))
+    return (
+        f"{cas.node} refused a cas of c{cas.process} that expected {_unquote(cas.expect)}, although "
+        f"c{evidence.process} {before} and no other value was written since"
+    )
 
 
 def _describe_action(operation_name: str, values: tuple[str | None, ...]) -> str:
@@ -185,6 +202,8 @@ def _describe_witness(witness: Witness, cited: tuple[CitedOperation, ...]) -> tu
     start = _unquote(witness.value_before) if isinstance(witness.value_before, str) else None
     omitted = format_count(witness.omitted_count, "operation")
     heading = f"key {_unquote(witness.key)}, initial value: {start or 'none'}; {omitted} omitted"
+    if witness.reason and witness.reason.kind is ReasonKind.REFUSED:
+        heading = f"key {_unquote(witness.key)}, with no other operation in progress during the cas; {omitted} omitted"
     return (heading, *map(_describe_entry, witness.operations, cited, strict=True))
 
 
@@ -195,6 +214,9 @@ def _describe_entry(entry: WitnessOperation, cited: CitedOperation) -> str:
     action = _describe_action(operation.f, _values_of(operation))
     remark = "  ← not linearizable" if entry.is_culprit else ""
     outcome = " (outcome unknown)" if is_open else " (failed)" * (operation.outcome == "fail")
+    if operation.is_refused:
+        action = f"asked to swap {_unquote(operation.expect)} → {_unquote(operation.value)}"
+        outcome = " (refused: wrong value)"
     begin = f"{(operation.invoked_ns or 0) / 1e9:.4f}"
     span = f"{begin} to {end} s{format_message_ids(cited)}"
     return f"{span}: {cited.client} {action} on {cited.node}{outcome}{remark}"

@@ -108,7 +108,7 @@ Exit codes (with several histories, the order of precedence is 1, 2, 3):
   0  linearizable or valid
   1  not linearizable or invalid
   2  malformed history
-  3  unknown or vacuous
+  3  unknown or vacuous, as for an incomplete recording
   4  out of memory or internal error
 """
 _UNCHECKED_STATES = "this is a history, so its state lines were not checked; to check them, remove the operations"
@@ -166,7 +166,7 @@ class _Checked(NamedTuple):
     metavar="VALUE",
     help="Initial value of every key, such as 0, '\"text\"' or nil.  [default: unknown]",
 )
-@click.option("--strict", is_flag=True, help="Treat warnings as failures: the verdict is then invalid.")
+@click.option("--strict", is_flag=True, help="Also fail on oddities that lose no data, such as a duplicate.")
 @log_test_option
 @click.option(
     "--json",

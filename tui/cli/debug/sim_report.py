@@ -49,7 +49,7 @@ def format_sweep_report(report: SweepReport, *, injected_bugs: Sequence[str] = (
     exercised = msgspec.structs.asdict(totals.counters)
     done = ", ".join(format_count(count, *_COUNTER_LABELS[name]) for name, count in exercised.items() if count)
     verdict = "FAIL" if report.verdict.kind is Verdict.VIOLATION else report.verdict.kind.upper()
-    if totals.interrupted and report.verdict.kind is Verdict.PASS:
+    if totals.interrupted and report.verdict.kind is not Verdict.VIOLATION:
         verdict = "INTERRUPTED"
     lines = [
         f"{verdict}: {format_count(totals.seed_count, 'seed')}, {totals.steps:,} steps",

@@ -66,7 +66,7 @@ def test_log_is_read_from_a_pipe(monkeypatch, capsys, encode):
 )
 @pytest.mark.parametrize("lives", [(1, 2), (0, 0)])
 def test_each_test_starts_afresh(check, boundary, lives):
-    code, out = check([*election(life=lives[0]), boundary, *election(life=lives[1])])
+    code, out = check([*election(life=lives[0]), boundary, *election(life=lives[1]), "ok  \traft\t3.0s"])
     assert (code, "in 2 tests" in out) == (0, True)
 
 
@@ -77,7 +77,7 @@ def test_next_process_can_reuse_instances(check):
 
 def test_log_that_was_cut_between_tests_ignores_the_earlier_nodes(check):
     leftover = state(1, "leader", 1, 1, life=9, faultline_killed=True)
-    assert check(["=== RUN   TestNext", *election(), leftover], "--strict")[0] == 0
+    assert check(["=== RUN   TestNext", *election(), leftover, "--- PASS: TestNext"], "--strict")[0] == 0
 
 
 def test_log_that_was_cut_within_a_test_gets_a_warning(check):
@@ -85,7 +85,8 @@ def test_log_that_was_cut_within_a_test_gets_a_warning(check):
 
 
 def test_run_that_was_cut_within_a_line_does_not_hide_the_next(check):
-    assert check([*election(), election()[0][:30] + "=== RUN   TestNext", *election(life=2)])[0] == 0
+    code, out = check([*election(), election()[0][:30] + "=== RUN   TestNext", *election(life=2)])
+    assert (code, "in 2 tests" in out) == (3, True)
 
 
 def test_each_violating_test_is_named(check):
@@ -110,7 +111,8 @@ def test_lines_of_a_replaced_instance_are_ignored(check):
     restart = [state(2, "candidate", 2, 2, faultline_killed=True), state(2, life=2)]
     zombie = state(2, "leader", 1, 2)
     assert check([*election(), *restart, zombie], "--strict")[0] == 0
-    assert check([*election(), *restart, "=== RUN   TestNext", zombie, *election(life=3)], "--strict")[0] == 0
+    next_test = ["=== RUN   TestNext", zombie, *election(life=3), "--- PASS: TestNext"]
+    assert check([*election(), *restart, *next_test], "--strict")[0] == 0
     assert "tests" not in check([*election(), "PASS", election()[-1]])[1]
     assert check([*election(), zombie])[0] == 1
 
@@ -159,7 +161,7 @@ def test_copies_are_counted_only_if_lines_name_instances(check, life, expected):
 
 def test_malformed_line_cannot_cause_a_violation(check):
     code, out = check([*election()[:4], election()[4][:40], election()[5]])
-    assert (code, "line 5: ignored a malformed" in out) == (0, True)
+    assert (code, "line 5: ignored a malformed" in out) == (3, True)
 
 
 def test_failed_test_without_a_violation_describes_its_end(check):
