@@ -30,6 +30,8 @@ CHARGED_ONCE = "sort {api.data}/charges | uniq -d | sed 's/.*/order & was charge
 
 
 def check_table(name, script, keys=""):
+    """Unless `keys` has a `within`, the check fails at once."""
+    keys += "" if "within" in keys else "\nwithin = '0s'"
     return f"[check.{name}]\ncommand = ['/bin/sh', '-c', '''{script} ''']\n{keys}\n"
 
 

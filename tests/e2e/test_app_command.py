@@ -39,6 +39,7 @@ proxied = ["http"]
 suite = true
 command = [{COURIER}, "suite", "{{desk.http.proxy}}"]
 """
+QUICK_RECOVERY = 'time_to_recover = "20s"\n'
 NO_FINDING = '[check.nothing]\ncommand = ["true"]\n'
 SIMULATED = pytest.param([], marks=needs("native"), id="simulated")
 REAL = pytest.param(["--real-time"], marks=pytest.mark.processes, id="real")
@@ -51,7 +52,7 @@ def describe_customer(manner):
 
 
 def describe_audit(name):
-    return f'[check.{name}]\ncommand = [{COURIER}, "audit", "{{depot.data}}", "{name}"]\n'
+    return f'[check.{name}]\ncommand = [{COURIER}, "audit", "{{depot.data}}", "{name}"]\nwithin = "0s"\n'
 
 
 @pytest.fixture
@@ -175,16 +176,16 @@ def test_application_that_breaks_late_in_the_baseline_does_not_pass(app):
     # Without its folder, the depot fails every request. Each cell would have ended by then.
     breaker = '[server.breaker]\ndriver = true\ncommand = ["sh", "-c", "sleep 8; rm -r {depot.data}/store"]\n'
     text = describe_customer("patient").replace('"{data}"]', '"{data}/store"]\ninit = ["mkdir", "{data}/store"]')
-    report = app(text + breaker + NO_FINDING, "--for", "10s")
-    assert (report["verdict"], report["cells"]) == ("unknown", [])
-    assert report["reason"].startswith("without any fault, the last `POST /add/letters/?` requests")
+    report = app(QUICK_RECOVERY + text + breaker + NO_FINDING, "--for", "10s")
+    assert (report["verdict"], report["cells"]) == ("violation", [])
+    assert report["baseline_failure"]["headline"].startswith("The application did not recover: POST /add/")
 
 
 @needs("native")
 def test_undecoded_traffic_is_not_a_pass(app):
     report = app(describe_customer("patient") + NO_FINDING)
     assert set(list_results(report).values()) == {"pass"}
-    assert (report["verdict"], report["not_tried"][0].partition(":")[0]) == ("unknown", "customer to depot")
+    assert (report["verdict"], report["not_tried"][0].partition(":")[0]) == ("vacuous", "customer to depot")
 
 
 @needs("native")

@@ -62,7 +62,7 @@ def test_real_time_names_the_routes_that_avoid_a_proxy(run):
     command = ["sh", "-c", '"$0" -S -c "$1" < {{archive.data}}/port', "{{python}}", "{keep_open}"]
     """
     Path("shop.toml").write_text(describe_customer("fragile") + others + NO_FINDING)
-    output = run("app", "shop.toml", "--real-time", "--only", "request lost", *QUICK, exit_code=0)
+    output = run("app", "shop.toml", "--real-time", "--only", "request lost", *QUICK, exit_code=3)
     first_lines = output.splitlines()[:4]
     for label, lines in (("Not seen: ", first_lines), ("not tried  ", output.splitlines())):
         routes = [line.removeprefix(label) for line in lines if line.startswith(label) and "proxy" in line]

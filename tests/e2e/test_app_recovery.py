@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.e2e.test_app_command import COURIER, DEPOT, NO_FINDING, app, describe_customer
+from tests.e2e.test_app_command import COURIER, DEPOT, NO_FINDING, QUICK_RECOVERY, app, describe_customer
 from tests.programs import needs
 
 __all__ = ["app"]
@@ -31,25 +31,28 @@ for n in $(seq 100 999); do
     exit 1
 done''']
 [check.charged-once]
+within = "0s"
 command = ["sh", "-c", "redis-cli -u {db.url} lrange charges 0 -1 | sort | uniq -d | sed 's/$/ was charged twice/'"]
 """
 
 
-def test_only_the_fault_that_silences_a_worker_is_denied_its_pass(app):
-    report = app(describe_customer("stubborn") + VAN + NO_FINDING, "--only", "response lost")
+def test_only_the_fault_that_leaves_a_worker_stuck_fails(app):
+    report = app(QUICK_RECOVERY + describe_customer("stubborn") + VAN + NO_FINDING, "--only", "response lost")
     cells = {cell["caller"]: cell for cell in report["cells"]}
-    assert (report["verdict"], cells["customer"]["result"], cells["van"]["result"]) == ("unknown", "pass", "unknown")
-    assert cells["van"]["reason"].startswith("van is still silent")
+    assert (report["verdict"], cells["customer"]["result"], cells["van"]["result"]) == ("violation", "pass", "fail")
+    assert report["failures"][0]["story"]["headline"].startswith("van got stuck")
 
 
-def test_slow_recovery_is_timed_and_passes_with_the_advised_within(app):
+def test_slow_recovery_passes_unless_the_file_allows_less_time(app):
     only = ("--only", "desk to depot … response lost")
-    [failure] = app(BREAKER, *only)["failures"]
-    assert "still fails, 90 s after the last fault" in failure["story"]["lines"][-1]["text"]
-    [advice] = failure["story"]["advice"]
-    assert "it recovers 100 s after the fault" in advice
-    assert 'within = "2min"' in advice
-    assert app(BREAKER + 'within = "2min"\n', *only)["verdict"] == "pass"
+    [cell] = app(BREAKER, *only)["cells"]
+    assert (cell["result"], cell["notes"]) == (
+        "pass",
+        ["the application worked as before only 100 s after the last fault"],
+    )
+    [failure] = app(QUICK_RECOVERY + BREAKER, *only)["failures"]
+    assert "still fails, 20 s after the last fault" in failure["story"]["lines"][-1]["text"]
+    assert "time_to_recover" in failure["story"]["advice"][0]
 
 
 @needs("redis-server", "redis-cli")

@@ -32,6 +32,7 @@ driver = true
 command = ["sh", "{dir}/user.sh", "{redis.url}", "{db.url}", "--token=madeupArgument"]
 env.API_TOKEN = "madeupVariable"
 [check.paid]
+within = "0s"
 precheck = false
 command = ["cat", "{dir}/finding.txt"]
 """

@@ -97,7 +97,7 @@ class Case(NamedTuple):
         path = folder / f"{self.api} {self.driver}.toml"
         on_exit = "restart" if self.driver == "failing" else "fail"
         path.write_text(
-            "ready_timeout = '20s'\n"
+            "ready_timeout = '20s'\ntime_to_recover = '20s'\n"
             + python_table("server.api", API.replace("MODE", self.api), "ports = ['client']\nproxied = ['client']")
             + python_table("server.user", DRIVER.replace("MODE", self.driver), f"driver = true\non_exit = '{on_exit}'")
             + check_table("nothing-pending", "test ! -e {user.data}/pending")
@@ -148,7 +148,7 @@ def test_verdict_in_simulation(case, tmp_path):
             "api is killed",
             "api restarts",
             "api logs: error: the pool is closed",
-            "user to api: POST /orders still fails, 60 s after the last fault: 500 X",
+            "user to api: POST /orders still fails, 20 s after the last fault: 500 X",
         ]
 
 
@@ -173,7 +173,7 @@ async def run_in_real_time(case, folder, runtime, starting):
     "is_sample", [pytest.param(True, id="sample"), pytest.param(False, id="others", marks=pytest.mark.slow)]
 )
 async def test_verdicts_in_real_time(tmp_path, runtime, is_sample):
-    """The labs overlap, because some of them wait for a minute. They start one by one, to keep the load low."""
+    """The labs overlap, because some of them wait for the time to recover. They start one by one, to keep the load low."""
     cases = [case for case in CASES if ((case.api, case.driver) in REAL_TIME_SAMPLE) == is_sample]
     starting = asyncio.Lock()
     async with asyncio.TaskGroup() as tasks:

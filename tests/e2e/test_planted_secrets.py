@@ -58,6 +58,7 @@ env.DB_URL = "postgres://shop:%(url)s@127.0.0.1/shop"
 env.RESOURCE = "{env.RESOURCE}"
 
 [check.charged-once]
+within = "0s"
 command = ["sh", "-c", '{python} {dir}/shop.py audit {payments.data}/charges.db | sed "s/$/ via $GIVEN/"']
 env.GIVEN = "{env.UPSTREAM} {param.api_token}"
 """

@@ -194,6 +194,7 @@ driver = true
 command = ["{python}", "-IS", "{dir}/toll.py", "lane", "{gate.http.proxy}", "{env.TENANT}/{env.SITE}", "{env.PEER}"]
 
 [check.charged-once]
+within = "0s"
 command = ["{python}", "-IS", "{dir}/toll.py", "audit", "{gate.data}/charges", "{env.TENANT}"]
 """
 SETTINGS_PROGRAM = r"""
