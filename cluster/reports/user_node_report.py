@@ -6,25 +6,23 @@ script of timed commands, it also depends on the result of each line.
 A run is *vacuous* if it proves nothing even though no check failed, for example because no operation succeeded.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Self
 
 import msgspec
+from msgspec.structs import replace
 
-from cluster.commands import model
 from cluster.reports.report import LabReport, Reporter
 from cluster.reports.skips import INCOMPLETE_FILE, RunWarning
 from cluster.scripts.results import UNFINISHED_OUTCOMES, LineResult
-from cluster.scripts.schedule import executed_command
-from cluster.scripts.verdict import derive_verdict
-from cluster.telemetry.applications.work import Work
-from cluster.telemetry.display.check_names import NO_CRASHES, display_check
+from cluster.scripts.verdict import add_script_findings
+from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.event_types.reported_state import format_facts
 from cluster.telemetry.event_types.run_results import RunChecked, WarningGroup
 from cluster.telemetry.event_types.traffic import PHASE_FAILED
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
+from cluster.telemetry.verdict import ExitCode, Finding, FindingKind, RunVerdict, Verdict, decide
 from cluster.telemetry.view import ClusterView
 
 # The fields that are copied from the report of a built-in lab (`Reporter.document`).
@@ -49,25 +47,34 @@ def derive_user_node_verdict(
     """
     traffic = view.traffic
     if traffic.phase == PHASE_FAILED:
-        return RunVerdict(Verdict.ERROR, traffic.failure, ExitCode.USAGE if traffic.is_usage_error else None)
+        return decide([Finding(FindingKind.ERROR, traffic.failure, ExitCode.USAGE if traffic.is_usage_error else None)])
+    findings = list(_list_check_findings(view))
+    if environment_error:
+        findings.append(Finding(FindingKind.ERROR, environment_error))
     if is_interactive:
         line_results = [line for line in line_results if line.overall.outcome not in UNFINISHED_OUTCOMES]
-    unknown = ""
-    if traffic.result is not None and traffic.result.vacuous_reason:
-        unknown = f"vacuous run: {traffic.result.vacuous_reason}"
-    elif traffic.result is not None:
-        undecided = (check for check in view.checks.values() if check.state == "unknown")
-        unknown = next((f"{display_check(check.check_name)} is unknown: {check.evidence}" for check in undecided), "")
-    elif not is_interactive:
-        unknown = "the run ended before the final checks"
-    violated = [check for check in view.checks.values() if check.state == "violated"]
-    verdict = derive_verdict(
-        line_results, violated=bool(violated), environment_error=environment_error, inconclusive_reason=unknown
-    )
-    reason = verdict.reason
-    if violated and not reason:
-        reason = f"{display_check(violated[0].check_name)} violated: {violated[0].evidence}"
-    return RunVerdict(classify_exit_code(view, verdict.code), name_servers(view, reason))
+    elif traffic.result is None:
+        findings.append(Finding(FindingKind.UNEXPLAINED, "the run ended before the final checks"))
+    verdict = decide(add_script_findings(findings, line_results))
+    return replace(verdict, reason=name_servers(view, verdict.reason))
+
+
+def _list_check_findings(view: ClusterView) -> Iterator[Finding]:
+    for check in view.checks.values():
+        if check.state == "violated":
+            yield Finding(FindingKind.VIOLATED, f"{display_check(check.check_name)} violated: {check.evidence}")
+    result = view.traffic.result
+    if result is not None and result.vacuous_reason:  # it explains the checks that had too little to decide
+        yield Finding(FindingKind.UNTESTED, f"vacuous run: {result.vacuous_reason}")
+    elif result is not None:
+        for check in list_undecided(view):
+            yield Finding(FindingKind.UNEXPLAINED, f"{display_check(check.check_name)} is unknown: {check.evidence}")
+
+
+def list_undecided(view: ClusterView) -> list[CheckStatusChanged]:
+    """Return the checks that could not decide. Recovery is first, because an outage explains the others."""
+    undecided = [check for check in view.checks.values() if check.state == "unknown"]
+    return sorted(undecided, key=lambda check: check.check_name != "recovery")
 
 
 def classify_exit_code(view: ClusterView, code: int) -> Verdict:
@@ -176,19 +183,6 @@ def list_checks(view: ClusterView) -> list[CheckStatusChanged]:
     # A check of the nodes' state publishes no status until it has a case, but programs look it up by name.
     silent = [name for name in view.traffic.counts.state_gaps if name not in view.checks]
     return [*view.checks.values(), *(CheckStatusChanged(0, name, "ok", "", checked_count=0) for name in silent)]
-
-
-def qualify_pass(
-    dead_thread: str, checks: Collection[str], script: Sequence[LineResult], work: Work | None = None
-) -> str:
-    """Return what a plain PASS would hide, or "". `checks` has those that examined anything."""
-    commands = (executed_command(each.line.command) for each in script)
-    has_own_check = any(isinstance(each, model.Expect | model.Action) for each in commands)
-    is_shallow = set(checks) == {NO_CRASHES} and not has_own_check
-    has_recovered = work is not None and any(kind.after for kind in work.kinds if kind.purpose == "real")
-    scope = "only crashes and recovery were checked" if has_recovered else "nothing but crashes was checked"
-    doubt = work.doubt if work else ""
-    return ", and ".join(filter(None, (doubt, dead_thread, scope if is_shallow else "")))
 
 
 def format_state_witness(view: ClusterView) -> list[str]:

@@ -1,4 +1,4 @@
-"""Derives the verdict of a run from its script results and its checks."""
+"""Turns the results of a script's lines into findings."""
 
 from collections.abc import Sequence
 
@@ -6,9 +6,22 @@ from cluster.commands import display_command
 from cluster.scripts.results import LineResult
 from cluster.scripts.schedule import executed_command
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
-from cluster.telemetry.verdict import RunVerdict, Verdict
+from cluster.telemetry.verdict import Finding, FindingKind, RunVerdict, decide
 
 _NOT_ATTEMPTED = (CommandOutcome.REJECTED, CommandOutcome.NOT_RUN)
+
+
+def add_script_findings(findings: Sequence[Finding], line_results: Sequence[LineResult]) -> list[Finding]:
+    """Return the findings of a run's checks together with those of its script."""
+    if missed := [line for line in line_results if line.overall.outcome is CommandOutcome.MISSED]:
+        return [Finding(FindingKind.VIOLATED, f"missed: {_describe_first(missed)}"), *findings]
+    unsuccessful = [line for line in line_results if not line.overall.outcome.succeeded]
+    # A run without work explains a line that never succeeded, such as a fault that waited for a request.
+    is_explained = any(finding.kind is FindingKind.UNTESTED for finding in findings)
+    if is_explained or not unsuccessful:
+        return list(findings)
+    text = f"{_name_failure(unsuccessful[0])}: {_describe_first(unsuccessful)}"
+    return [*findings, Finding(FindingKind.UNEXPLAINED, text)]
 
 
 def derive_verdict(
@@ -19,30 +32,15 @@ def derive_verdict(
     inconclusive_reason: str = "",
     is_vacuous: bool = False,
 ) -> RunVerdict:
-    """Return the verdict and reason for the first of these that applies.
-
-    1. `VIOLATION`: the condition of an `expect` line in the script was not met, or a safety check failed.
-    2. `ERROR`: the environment failed.
-    3. `UNKNOWN`: the checks are inconclusive, or a script line never succeeded.
-    4. `PASS`.
-
-    Args:
-        violated: Whether a safety check failed.
-        environment_error: A description of an environment failure, if any.
-        inconclusive_reason: The reason why the checks are inconclusive, if they are.
-        is_vacuous: Whether that reason makes the verdict `VACUOUS` instead of `UNKNOWN`.
-    """
-    if missed := [line for line in line_results if line.overall.outcome is CommandOutcome.MISSED]:
-        return RunVerdict(Verdict.VIOLATION, f"missed: {_describe_first(missed)}")
+    """Return the verdict of a run of the built-in cluster."""
+    findings = []
     if violated:
-        return RunVerdict(Verdict.VIOLATION)
+        findings.append(Finding(FindingKind.VIOLATED))
     if environment_error:
-        return RunVerdict(Verdict.ERROR, environment_error)
+        findings.append(Finding(FindingKind.ERROR, environment_error))
     if inconclusive_reason:
-        return RunVerdict(Verdict.VACUOUS if is_vacuous else Verdict.UNKNOWN, inconclusive_reason)
-    if unsuccessful := [line for line in line_results if not line.overall.outcome.succeeded]:
-        return RunVerdict(Verdict.UNKNOWN, f"{_name_failure(unsuccessful[0])}: {_describe_first(unsuccessful)}")
-    return RunVerdict(Verdict.PASS)
+        findings.append(Finding(FindingKind.UNTESTED if is_vacuous else FindingKind.UNEXPLAINED, inconclusive_reason))
+    return decide(add_script_findings(findings, line_results))
 
 
 def _name_failure(result: LineResult) -> str:

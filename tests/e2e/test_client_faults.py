@@ -88,7 +88,7 @@ async def test_fault_that_delays_only_replication_warns_but_passes(write_file, s
         with pytest.warns(faultline.IdleFaultWarning, match="only traffic between servers.*'latency client>db 1ms'"):
             report = await lab.finish()
     assert report.passed
-    assert "only traffic between servers" in str(report.details["notes"] if strict else report.warnings)
+    assert "only traffic between servers" in str(report.warnings)
 
 
 @pytest.mark.parametrize(

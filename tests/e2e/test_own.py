@@ -162,7 +162,7 @@ def test_init_is_in_the_pipe_when_a_node_starts(runtime):
 
 
 @exhaustive
-def test_link_fault_without_traffic_fails_a_strict_run(runtime):
+def test_link_fault_without_traffic_is_vacuous_even_in_a_strict_run(runtime):
     def count_forwarded(view):
         return sum(link.sent for link in view.traffic.counts.links if (link.source, link.target) == ("n1", "n0"))
 
@@ -174,7 +174,7 @@ def test_link_fault_without_traffic_fails_a_strict_run(runtime):
 
     report = own(runtime, "-n", "3", "--strict", operate=operate)
     assert [warning["text"][:8] for warning in report["warnings"]] == ["fault #1"]
-    assert (report["verdict"], report["checks"]["strict"]["state"]) == ("violation", "violated")
+    assert (report["verdict"], report["checks"]["strict"]["state"]) == ("vacuous", "ok")
 
 
 @exhaustive

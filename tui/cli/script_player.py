@@ -12,9 +12,9 @@ from cluster.clock.monotonic import now_us
 from cluster.commands.script import ScriptLine
 from cluster.core.types import SECOND
 from cluster.scripts.results import UNFINISHED_OUTCOMES, ScriptTracker
-from cluster.scripts.verdict import derive_verdict
+from cluster.scripts.verdict import add_script_findings
 from cluster.telemetry.queries.roster import find_running_leader
-from cluster.telemetry.verdict import RunVerdict
+from cluster.telemetry.verdict import Finding, FindingKind, RunVerdict, decide
 from cluster.telemetry.view import ClusterView
 lazy from cluster.reports.user_node_report import derive_user_node_verdict
 
@@ -72,4 +72,5 @@ def derive_interactive_verdict(view: ClusterView, script: ScriptTracker) -> RunV
     if view.has_user_nodes:
         return derive_user_node_verdict(view, script.results.snapshot(), is_interactive=True)
     finished = [line for line in script.results.snapshot() if line.overall.outcome not in UNFINISHED_OUTCOMES]
-    return derive_verdict(finished, violated=any(check.state == "violated" for check in view.checks.values()))
+    findings = [Finding(FindingKind.VIOLATED) for check in view.checks.values() if check.state == "violated"]
+    return decide(add_script_findings(findings, finished))

@@ -1,8 +1,8 @@
 """Checks a run of message nodes or servers from what the router observes, and decides whether it tested anything.
 
 The main check verifies the client history, for example for linearizability. `problems` names most other checks.
-With servers, `DurabilityCheck` also verifies the acknowledged writes, and two leaders without terms cause only a
-warning, because some systems allow them.
+With servers, `DurabilityCheck` also verifies the acknowledged writes, and two leaders without terms are a
+violation only if they last, because some systems allow them for a while.
 """
 
 import asyncio
@@ -58,6 +58,7 @@ from cluster.user_systems.checking.problems import ELECTION_SAFETY, STRICT, Prob
 from cluster.user_systems.checking.problems import PROTOCOL as PROTOCOL
 from cluster.user_systems.checking.problems import RECOVERY as RECOVERY
 from cluster.user_systems.checking.recovery import RecoveryCheck
+from cluster.user_systems.checking.recovery_wait import RecoveryWait
 from cluster.user_systems.checking.revisions import RevisionCheck
 from cluster.user_systems.checking.successes import SuccessCounter, describe_failed_type
 from cluster.user_systems.checking.vacuity import VacuityCode, VacuousRun
@@ -112,9 +113,10 @@ class UserNodeCheckers(Checkers):
         self._problems = ProblemLog(publish, read_time_us, self._emit_problem_statuses, is_strict=options.is_strict)
         self._faults = FaultHistory(clock.past_lab_time)
         self.idle_faults = IdleFaults(has_servers=bool(self._servers))
-        self._effects = FaultEffects(
+        self.effects = FaultEffects(
             options, self.idle_faults, is_simulated=is_simulated, allows_idle_partitions=allows_idle_partitions
         )
+        self.recovery_wait = RecoveryWait(options, self.recovery, self._overlaps, self._faults)
         self._performance = Performance(self.stats, self._faults, has_messages=self._kind.has_messages)
         self.application = ApplicationCheck(options, servers, self._faults, is_simulated=is_simulated)
 
@@ -122,6 +124,7 @@ class UserNodeCheckers(Checkers):
         self._last_line_us: Micros = 0
         self._is_finishing = False
         self._terms_seen = 0
+        self._probing_processes: set[int] = set()  # the clients that have worked during the wait for recovery
         self._traffic = TrafficCounted(0)
         self._process_states: dict[NodeId, str] = {}
         self.leader_warning = ""
@@ -138,13 +141,15 @@ class UserNodeCheckers(Checkers):
             # The times must also stay distinct, because the batch checkers order by them.
             self._last_line_us = max(self._to_lab_time(line.at_us), self._last_line_us + 1)
             in_lab_time = replace(line, at_us=self._last_line_us)
+            if line.kind == "invoke" and self.recovery_wait.is_probing:
+                self._probing_processes.add(line.process)
+            is_probe = line.process in self._probing_processes
             if not self._is_finishing:
                 self._feed_check(in_lab_time)
-                self.successes.feed(line)
-                is_excused = self._effects.were_messages_manipulated or self._faults.is_recent(line.at_us)
-                is_starting = "starting" in self._process_states.values()  # an overdue start has its own warning
-                self.recovery.feed(in_lab_time, is_excused=is_excused or is_starting or line.is_final)
-            if not line.is_final and line.f != "assign":
+                self._feed_recovery(in_lab_time)
+                if not is_probe:
+                    self.successes.feed(line)
+            if not (line.is_final or is_probe) and line.f != "assign":
                 self.stats.count(line)
                 self._outages.feed(in_lab_time, "write" if line.is_write else "read")
                 self.stats.gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
@@ -153,6 +158,10 @@ class UserNodeCheckers(Checkers):
                     self.stats.notify_write_acked(line.at_us)
         self.stats.latencies_us += history.latencies_us
         self._performance.record_latencies(history.latencies_us)
+
+    def _feed_recovery(self, line: HistoryLine) -> None:
+        is_starting = "starting" in self._process_states.values()
+        self.recovery.feed(line, is_under_fault=self._faults.is_active or is_starting)
 
     def _feed_check(self, line: HistoryLine) -> None:
         self.revisions.feed(line)
@@ -173,7 +182,7 @@ class UserNodeCheckers(Checkers):
                 self._performance.record_traffic(event)
                 self._traffic = event
                 self.stats.service.advance(self._to_lab_time(event.at_us))  # it follows the history up to its time
-                self._effects.record_traffic(event)
+                self.effects.record_traffic(event)
                 for overlap in self._overlaps.feed(event, self._to_lab_time(event.at_us)):
                     self._report_overlap(overlap)
             case StateViolated():
@@ -182,19 +191,20 @@ class UserNodeCheckers(Checkers):
                 self._process_states[event.node] = event.state
                 self.application.exits.record_process(event)
             case MessagesManipulated():
-                self._effects.record_manipulation()
+                self.effects.record_manipulation()
             case RoleReported(role="leader") if event.term:
                 self._terms_seen += 1
             case FaultBegan() if event.kind != "every":  # only the faults that it injects can excuse a failure
                 self._faults.handle_event(event)
                 began_us = self._to_lab_time(event.at_us)
+                self.recovery_wait.record_fault(began_us)
                 self._outages.faults.setdefault(event.id, replace(event, at_us=began_us))
-                self._effects.record_began(event)
+                self.effects.record_began(event)
             case FaultEnded() if event.id in self._faults:
                 self._faults.handle_event(event)
                 self.recovery.healed_us = self._to_lab_time(event.at_us)
                 self._outages.healed_us[event.id] = self.recovery.healed_us
-                self._effects.record_ended(event.id)
+                self.effects.record_ended(event.id)
 
     def _record_file_check(self, event: Event) -> None:
         """Store the status of one of the server file's own checks, which the router runs and publishes."""
@@ -212,6 +222,15 @@ class UserNodeCheckers(Checkers):
     def report_problem(self, problem: Problem) -> None:
         """Log a node's misbehavior. If its kind has a check, mark that check violated."""
         self._problems.report(problem, is_final=self._is_finishing)
+
+    @property
+    def is_violated(self) -> bool:
+        return any(state == VIOLATED for state, _, _ in self._statuses.values())
+
+    @property
+    def has_oddity(self) -> bool:
+        """Whether `--strict` would fail the run."""
+        return self._problems.has_oddity
 
     def tick(self, now: Micros, received_until_us: Micros | None = None) -> None:
         """Emit the statuses that changed. `received_until_us` is unused, because the history arrives in order."""
@@ -260,9 +279,9 @@ class UserNodeCheckers(Checkers):
 
     def _finish_check(self) -> FinalResult:
         # A freeze stops the history's clock, but not a server's.
-        has_true_clocks = not self._effects.has_clock_fault and not self._clock.speed_changes
+        has_true_clocks = not self.effects.has_clock_fault and not self._clock.speed_changes
         return self._check.finish(
-            were_requests_blocked=self._effects.were_requests_blocked, has_true_clocks=has_true_clocks
+            were_requests_blocked=self.effects.were_requests_blocked, has_true_clocks=has_true_clocks
         )
 
     def finish_blocking(self, election_failure: str = "") -> FinalResult:
@@ -286,7 +305,7 @@ class UserNodeCheckers(Checkers):
         return self._check.finish()
 
     def _publish_result(self, result: FinalResult, notes: Sequence[str], election_failure: str = "") -> None:
-        notes = [*self._report_final_warnings(result), *notes]
+        self._report_final_warnings(result)
         self._report_invalid_responses()
         now = self._read_time_us()
         self.finish_stats()
@@ -298,9 +317,9 @@ class UserNodeCheckers(Checkers):
             result = omit_message_ids(self._add_revision_witness(result))
         if (omitted := len(result.witness) - _WITNESS_LINES_MAX) > 0:
             notes = [*notes, f"the witness omits its last {omitted} rows; `faultline check` of a recording shows all"]
-        is_violated = any(state == VIOLATED for state, _, _ in self._statuses.values())
-        vacuity, application_notes = self.application.assess(self._traffic, is_violated=is_violated)
-        if vacuity is None and not is_violated:
+        is_decided = self.is_violated or self._problems.unrecovered is not None  # an outage explains a lack of work
+        vacuity, application_notes = self.application.assess(self._traffic, is_violated=is_decided)
+        if vacuity is None and not is_decided:
             vacuity = self._find_vacuity(result, election_failure)
         if vacuity:
             vacuity = self._blame_downtime(vacuity)
@@ -321,21 +340,11 @@ class UserNodeCheckers(Checkers):
             )
         )
 
-    def _report_final_warnings(self, result: FinalResult) -> list[str]:
-        """Report the warnings of the final checks, and return those that must be notes instead."""
-        warnings = self.idle_faults.describe()
-        if RECOVERY not in self._problems.violations:
-            warnings += self.recovery.describe()
-        warnings += result.warnings
-        guesses = self._missed_clients.describe()
-        notes = []
-        if self._options.is_strict:  # a warning would fail the run
-            notes = guesses
-        else:
-            warnings += guesses
-        for text in warnings:
+    def _report_final_warnings(self, result: FinalResult) -> None:
+        for text in (*self.idle_faults.describe(), *self._missed_clients.describe()):  # no flaw of the system
+            self._problems.warn(Problem("", ProblemKind.WARNING, text), is_final=True)
+        for text in result.warnings:
             self.report_problem(Problem("", ProblemKind.WARNING, text))
-        return notes
 
     def _report_invalid_responses(self) -> None:
         for line in self.successes.last_failures.values():
@@ -360,11 +369,11 @@ class UserNodeCheckers(Checkers):
                 return VacuousRun(VacuityCode.WEAK_HISTORY, result.vacuous_reason)
         elif election_failure:
             return VacuousRun(VacuityCode.NO_ELECTION, election_failure)
-        return self._effects.find_vacuity(self._problems.first_bypass)
+        return self.effects.find_vacuity(self._problems.first_bypass)
 
     def _blame_downtime(self, vacuity: VacuousRun) -> VacuousRun:
         """Replace the reason if the service stayed down without a fault, which explains any other reason."""
-        if self._faults.is_active or self._effects.were_messages_manipulated:
+        if self._faults.is_active or self.effects.were_messages_manipulated:
             return vacuity
         if downtime := self.recovery.describe_downtime():
             return vacuity._replace(code=VacuityCode.DOWNTIME, reason=downtime)
@@ -389,12 +398,13 @@ class UserNodeCheckers(Checkers):
             f"from {overlap.began_us / SECOND:.1f} to {overlap.last_seen_us / SECOND:.1f} s"
             for overlap in self._overlaps.confirmed
         ]
+        notes += self.recovery_wait.notes
         notes += self._missed_clients.describe_unconfirmed()
         notes += self._traffic.state_notes
         notes += self.application.exits.list_notes()
         if not (self._options.workload or self._kind.checks):
             notes.append("no workload ran, so no client history was checked")
-        notes += self._effects.list_notes()
+        notes += self.effects.list_notes()
         is_down_since_fault = self.recovery.healed_us and self.recovery.downtime_us
         if not is_down_since_fault:  # otherwise a lower rate would not help
             notes += self._performance.describe_overload()

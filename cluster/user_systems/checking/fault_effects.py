@@ -12,6 +12,7 @@ from cluster.user_systems.checking.vacuity import VacuityCode, VacuousRun
 from cluster.user_systems.targets import kind_of
 
 _PARTITION_COMMANDS = ("cut", "isolate")
+_PROXY_ADVICE = "servers that connect to each other must use {PORT.proxy} ports"
 
 
 class FaultEffects:
@@ -66,7 +67,22 @@ class FaultEffects:
             return vacuity
         if reason := self._describe_idle_partition():
             return VacuousRun(VacuityCode.IDLE_FAULTS, reason)
+        if not self._is_simulated and (reason := self._describe_idle_fault()):  # a sweep pools its seeds first
+            return VacuousRun(VacuityCode.IDLE_FAULTS, reason)
         return None
+
+    def _describe_idle_fault(self) -> str:
+        reason = next(filter(None, self.index_requested().values()), "")
+        file = self._options.servers
+        if reason and file and not file.has_private_networks and self._idle_faults.has_idle_link:
+            return f"{reason}; {_PROXY_ADVICE}"
+        return reason
+
+    def index_requested(self) -> dict[str, str]:
+        """See `IdleFaults.index_requested`. Message nodes that never contact each other are immune to link faults."""
+        if self._kind.has_messages and not self._traffic.node_messages:
+            return {}
+        return self._idle_faults.index_requested()
 
     def _describe_idle_partition(self) -> str:
         number = self._partitions.find_without_drops(self._traffic.drops_by_fault)
@@ -84,7 +100,7 @@ class FaultEffects:
                 return "no server connected to another; on a private network, they can reach only each other's `ports`"
             return (
                 "no connection between servers passed through a proxy; to affect an application, write "
-                "'partition client | SERVER'; servers that connect to each other must use {PORT.proxy} ports"
+                f"'partition client | SERVER'; {_PROXY_ADVICE}"
             )
         return ""
 

@@ -11,6 +11,7 @@ from cluster.commands.targets import CLIENT
 from cluster.faults.fault_table import ActiveFault
 from cluster.faults.plan import CHANCE_FIELDS
 from cluster.telemetry.event_types.traffic import LINKS_MAX, LinkTraffic, TrafficCounted
+from cluster.user_systems.application.faults import NEMESIS
 from cluster.user_systems.checking.vacuity import VacuityCode, VacuousRun
 
 CLIENT_ADVICE = "clients must connect to a proxy port and use it during the fault"
@@ -53,6 +54,7 @@ class IdleFaults:
         self._ended: list[int] = []  # since the previous counters
         self._idle: dict[str, ActiveFault] = {}  # the first fault with each text
         self._effective: set[str] = set()
+        self._met: set[str] = set()  # the same faults as the user wrote them, with targets such as `any`
         self._previous: dict[tuple[str, str], LinkTraffic] = {}
         self.misses: dict[str, str] = {}  # why each aimed fault never struck, by its text
 
@@ -74,6 +76,8 @@ class IdleFaults:
         if is_watched and fault.text not in self._effective:
             self._watched[fault.id] = fault
             self._idle.setdefault(fault.text, fault)
+        elif is_watched:
+            self._met.add(fault.requested_text)
 
     def record_ended(self, fault_id: int) -> None:
         self._ended.append(fault_id)
@@ -81,6 +85,7 @@ class IdleFaults:
     def record_effect(self, fault_id: int) -> None:
         if fault := self._watched.get(fault_id):
             self._effective.add(fault.text)
+            self._met.add(fault.requested_text)
             self._idle.pop(fault.text, None)
 
     def record_traffic(self, traffic: TrafficCounted) -> None:
@@ -110,6 +115,18 @@ class IdleFaults:
     def index_commands(self) -> dict[str, str]:
         """Return the command of each fault, by its text in `describe`."""
         return {self._describe(fault): fault.text for fault in self._idle.values()}
+
+    @property
+    def has_idle_link(self) -> bool:
+        return any(fault.plan.links and fault.kind != "loss" for fault in self._idle.values())
+
+    def index_requested(self) -> dict[str, str]:
+        """Return, by the command that the user wrote, why a fault met nothing, or "" if it had an effect."""
+        texts: dict[str, str] = {}
+        for fault in self._idle.values():
+            if fault.client_name != NEMESIS and not _fills_disk(fault):
+                texts.setdefault(fault.requested_text, self._describe(fault))
+        return texts | dict.fromkeys(sorted(self._met), "")
 
     def describe_unconfirmed(self) -> list[str]:
         """Describe each full disk without a visible effect. A server may have handled the errors silently."""

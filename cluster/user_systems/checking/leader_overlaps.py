@@ -51,9 +51,20 @@ class LeaderOverlaps:
     """
 
     def __init__(self) -> None:
+        self._single_reports = 0  # in a row, with a leader and no overlap
         self._open: dict[tuple[int, tuple[NodeId, ...]], Overlap] = {}
         self.confirmed: list[Overlap] = []
         self.total_us: Micros = 0
+
+    @property
+    def current(self) -> Overlap | None:
+        """An overlap in the latest report, which may be a mere handover."""
+        return next(iter(self._open.values()), None)
+
+    @property
+    def has_single_leaders(self) -> bool:
+        """Whether each shard has had one leader for more than a moment. Shards elect theirs at different times."""
+        return self._single_reports > 1
 
     def feed(self, counts: TrafficCounted, lab_us: Micros) -> list[Overlap]:
         """Process the traffic report `counts`, and return the overlaps that it confirms.
@@ -66,6 +77,7 @@ class LeaderOverlaps:
                 leaders_by_term[server.term, server.shard].append(server.node)
         keys = [(term, tuple(nodes)) for (term, _), nodes in leaders_by_term.items() if len(nodes) > 1]
         self._open = {key: self._open.get(key) or Overlap(key[1], key[0], lab_us, lab_us) for key in keys}
+        self._single_reports = self._single_reports + 1 if leaders_by_term and not keys else 0
         newly_confirmed = []
         for overlap in self._open.values():
             was_confirmed = overlap.is_confirmed

@@ -19,9 +19,9 @@ from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX
 from cluster.user_systems.protocol.control import Problem, ProblemKind
 
 PROTOCOL: Final = "protocol"  # violated if a message node or an adapter breaks the protocol, or a node crashes
-RECOVERY: Final = "recovery"  # violated if an application or simulated servers never work again after the faults
+RECOVERY: Final = "recovery"  # violated if the system never works again after the faults
 ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term
-STRICT: Final = "strict"  # only with `--strict`; violated by any warning
+STRICT: Final = "strict"  # only with `--strict`; violated by a warning about the system's behavior
 
 _CHECK_BY_PROBLEM_KIND = {
     ProblemKind.VIOLATION: PROTOCOL,
@@ -40,6 +40,7 @@ class ProblemLog:
         warnings: The problems, grouped by node and by code or else text.
         first_unsupported, first_bypass: The text of the first problem of that kind, or "".
         unrecovered: The first problem of that kind.
+        has_oddity: Whether there is a warning that `--strict` makes a violation.
     """
 
     def __init__(
@@ -60,6 +61,7 @@ class ProblemLog:
         self.first_unsupported = ""
         self.first_bypass = ""
         self.unrecovered: Problem | None = None
+        self.has_oddity = False
 
     def report(self, problem: Problem, *, is_final: bool) -> None:
         """Log a problem. One from the final checks (`is_final`) is kept even if the log is full."""
@@ -67,7 +69,8 @@ class ProblemLog:
             self.unrecovered = self.unrecovered or problem
             self._on_violation(self._read_time_us())
             return
-        self._warn(problem, is_final=is_final)
+        self.warn(problem, is_final=is_final)
+        self.has_oddity |= problem.kind is ProblemKind.WARNING
         if problem.kind is ProblemKind.UNSUPPORTED:
             self.first_unsupported = self.first_unsupported or problem.text
         elif problem.kind is ProblemKind.BYPASS:
@@ -77,7 +80,8 @@ class ProblemLog:
         elif check := _CHECK_BY_PROBLEM_KIND.get(problem.kind):
             self.fail_check(check, problem)
 
-    def _warn(self, problem: Problem, *, is_final: bool) -> None:
+    def warn(self, problem: Problem, *, is_final: bool) -> None:
+        """Log a problem that fails no check, even with `--strict`."""
         text = problem.text.removeprefix(f"{problem.node}: ")
         now = self._read_time_us()
         key = (problem.node, problem.code or text)

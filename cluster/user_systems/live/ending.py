@@ -8,12 +8,14 @@ from cluster.commands.verbs.user_nodes import Finish
 from cluster.core.types import NodeId
 from cluster.lab.supervisor.event_hub import EventHub
 from cluster.lab.supervisor.fleet import Fleet
+from cluster.telemetry.control import SetRate
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.view import ClusterView
 from cluster.user_systems.application.restarts import RESTART_REASON
 from cluster.user_systems.application.runtime import Runtime, Wait
 from cluster.user_systems.checking.checkers import UserNodeCheckers
+from cluster.user_systems.checking.recovery_wait import Cluster
 from cluster.user_systems.live.exits import ExitHandler
 from cluster.user_systems.live.launcher import UserNodeLauncher
 from cluster.user_systems.live.live_actions import LiveActions
@@ -59,6 +61,7 @@ class RunEnding:
             await self._end_application()
         else:
             await self._event_hub.wait_until(self._have_nodes_recovered, self._ready_timeout_us)
+        await self._await_recovery()
         response = await self._router.request(lambda number: control.RunCommand(number, Finish().canonical()))
         if response.is_ok:
             is_violated = any(check.state == VIOLATED for check in self._event_hub.view.checks.values())
@@ -68,6 +71,25 @@ class RunEnding:
             await self._checkers.finish([*notes, *self._target.notes])
             if self._phases.current == traffic.PHASE_FINISHING:
                 self._phases.enter(traffic.PHASE_FINISHED)
+
+    async def _await_recovery(self) -> None:
+        cluster = Cluster(
+            set_rate=lambda rate: self._router.send(SetRate(rate)),
+            is_violated=lambda: self._checkers.is_violated,
+            has_missing_node=self._has_missing_node,
+            report=self._checkers.report_problem,
+        )
+        recovery = self._checkers.recovery_wait
+        if not self._checkers.effects.were_messages_manipulated:  # the user may still hold the missing messages
+            for wait in recovery.await_operations(cluster):
+                await self._perform(wait)
+        for wait in recovery.await_one_leader(cluster):
+            await self._perform(wait)
+        await self._perform(Wait(0, lambda: True))  # nothing is awaited any more
+
+    def _has_missing_node(self) -> bool:
+        nodes = self._event_hub.view.nodes
+        return any(node.process != "up" for name, node in nodes.items() if name not in self._target.drivers)
 
     async def _end_application(self) -> None:
         runtime = Runtime(

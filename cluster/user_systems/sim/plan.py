@@ -23,6 +23,7 @@ from cluster.sim.rng import SeededRng
 from cluster.sim.setup import display_fault_kind
 from cluster.sim.sweep.options import parse_fault_kinds
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.user_systems.application.recovery import SIMULATED_RECOVERY_US
 from cluster.user_systems.maelstrom.ordering import UNORDERED_FAULTS, check_ordered_verbs
 from cluster.user_systems.nemesis import Nemesis
 from cluster.user_systems.sim.explore.choices import Exploration
@@ -93,6 +94,7 @@ class SweepPlan(msgspec.Struct, frozen=True, kw_only=True):
     script: tuple[str, ...]
     numbers_repetitions: bool = True
     exploration: Exploration | None = None
+    named_kinds: tuple[str, ...] = ()  # those of `fault_kinds` that the user chose, and so some seed must inject
 
 
 def build_plan(
@@ -126,7 +128,13 @@ def build_plan(
     plan = SweepPlan(
         nodes=nodes,
         clients=clients,
-        options=replace(options, command=(), python_path=b""),
+        options=replace(
+            options,
+            command=(),
+            python_path=b"",
+            observes_recovery=True,
+            recovery_min_us=max(options.recovery_min_us, SIMULATED_RECOVERY_US),
+        ),
         duration_us=duration_us or (_choose_duration_us(script, rate) if script else DEFAULT_DURATION_US),
         # Longer faults would lower a correct system's availability.
         is_adaptive=bool(options.servers) and not (duration_us or script or options.availability),
@@ -135,9 +143,15 @@ def build_plan(
         fault_kinds=() if script and faults is None else kinds,
         script=tuple(line.text for line in script),
         exploration=exploration,
+        named_kinds=_select_named(faults, options, largest),
     )
     check_plan(plan)
     return plan
+
+
+def _select_named(faults: str | None, options: UserNodeOptions, nodes: Sequence[NodeId]) -> tuple[str, ...]:
+    words = [word for word in (faults or "").split(",") if word.strip() not in ("", "all")]
+    return _parse_faults(",".join(words), options, nodes) if words else ()
 
 
 def _choose_duration_us(script: Sequence[ScriptLine], rate: float | None) -> Micros:

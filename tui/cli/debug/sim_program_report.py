@@ -10,14 +10,13 @@ from pathlib import Path
 from cluster.check import violation
 from cluster.core.types import MS, SECOND
 from cluster.failure_story.diagnosis import HANG, UNRECOVERED, VACUOUS, summarize_experiments
-from cluster.reports.user_node_report import qualify_pass
 from cluster.runtime.standard_streams import TerminalText
-from cluster.scripts.verdict import derive_verdict
+from cluster.scripts.verdict import add_script_findings
 from cluster.server_file.tokens import mask_arguments
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
-from cluster.telemetry.verdict import Verdict
+from cluster.telemetry.verdict import Verdict, decide
 from cluster.text.durations import format_duration
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count, pluralize
@@ -89,9 +88,10 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
     runs = group_by_seed(totals.violations)
     stories = list(filter(None, (build_group_story(run[0]) for run in runs)))
     has_passed = report.verdict.code == GOOD
-    has_only_failed_line = not (has_passed or runs) and report.verdict == derive_verdict(report.script, violated=False)
+    has_only_failed_line = not (has_passed or runs) and report.verdict == decide(add_script_findings([], report.script))
     has_stories = runs and len(stories) == len(runs) and not (totals.divergence or totals.write_error)
-    if not (has_passed or has_only_failed_line or has_stories):
+    is_untested = report.verdict.kind is Verdict.VACUOUS and not (totals.is_mostly_vacuous or totals.interrupted)
+    if not (has_passed or has_only_failed_line or has_stories or is_untested):
         return format_program_report(report, argv, log_dir)
     style = ReportStyle(sys.stdout)
     is_sweep = replay is None or replay.is_swept
@@ -101,6 +101,8 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
     rows = _pass_rows(report) if has_passed else []
     if has_only_failed_line:
         rows.append(("UNKNOWN", "A line of the script never succeeded. No check failed."))
+    if is_untested:
+        rows += [("VACUOUS", "No check failed, but a requested fault was not tested."), *_brief_summary_rows(report)]
     if report.page and all(report.page != each.page for each in totals.violations):
         rows.append(("page", report.page))
     steps = _next_step_rows(report, runs[0][0].repro if runs else "", argv, log_dir)
@@ -195,21 +197,14 @@ def _describe_system(report: ProgramReport) -> str:
     return f"{nodes} of {report.program.command}, workload {report.plan.options.workload or 'none'}"
 
 
-def _qualify_pass(report: ProgramReport) -> str:
-    return report.name_servers(
-        qualify_pass(report.totals.dead_thread, report.totals.checks, report.script, report.totals.work)
-    )
-
-
 def _pass_rows(report: ProgramReport) -> list[Row]:
     totals = report.totals
-    caveat = _qualify_pass(report)
     headline = f"No check failed on {_describe_system(report)}"
     if totals.known_seeds:
         headline = f"Only known failures occurred on {_describe_system(report)}"
     if report.replay:
         headline = f"The failure was {_describe_recheck(report.replay, totals)}"
-    rows = [("PASS", f"{headline}{caveat and f', but {caveat}'}.")]
+    rows = [("PASS", f"{headline}.")]
     rows += _brief_summary_rows(report)
     if totals.worst_outages and (report.plan.options.servers or totals.seed_count == 1) and not report.coverage:
         outage = max(totals.worst_outages, key=lambda each: each.ended_us - each.began_us)
@@ -455,6 +450,6 @@ def _verdict_row(report: ProgramReport) -> Row:
         known = (
             report.totals.known_seeds and f"only known failures, in {format_count(report.totals.known_seeds, 'seed')}"
         )
-        reason = "; ".join(filter(None, (reason, known or "", _qualify_pass(report))))
+        reason = "; ".join(filter(None, (reason, known or "")))
     label = "VACUOUS" if code == UNKNOWN and report.verdict.kind is Verdict.VACUOUS else ""
     return verdict_row(code, reason, len(report.warnings), label)

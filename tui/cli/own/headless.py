@@ -25,7 +25,7 @@ from cluster.telemetry.event_types.traffic import (
 from cluster.telemetry.events import Event
 from cluster.telemetry.redaction import Redactor
 from cluster.telemetry.specs import SEED_MAX, LabSpec
-from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
+from cluster.telemetry.verdict import ExitCode, Finding, FindingKind, RunVerdict, Verdict, decide
 from cluster.text.plaintext import mask_controls
 from cluster.user_systems.targets import kind_of
 from tui.cli.exits import GOOD, VIOLATION, print_error
@@ -62,7 +62,7 @@ def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max:
         with with_kept_files(replace(spec, seed=seed)) as run_spec:
             run = asyncio.run(run_once(run_spec, steps, duration_us, output))
         verdict = run.derive_verdict()
-        interrupted = RunVerdict(Verdict.UNKNOWN, verdict.reason, ExitCode.INTERRUPTED)
+        interrupted = decide([Finding(FindingKind.UNEXPLAINED, verdict.reason, ExitCode.INTERRUPTED)])
         report = UserNodeReport.build(run.reporter, interrupted if run.is_interrupted else verdict)
         code = int(report.verdict.code)
         view = run.reporter.view

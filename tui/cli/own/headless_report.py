@@ -8,13 +8,11 @@ from cluster.core.types import sorted_by_number
 from cluster.failure_story.applications.checks import describe_wait
 from cluster.failure_story.model import FailureStory
 from cluster.reports.report import Reporter, ServerSuspicion
-from cluster.reports.skips import INCOMPLETE_FILE
 from cluster.reports.user_node_report import (
     UserNodeReport,
     count_elections,
     format_state_witness,
     list_checks,
-    qualify_pass,
 )
 from cluster.runtime.standard_streams import TerminalText
 from cluster.telemetry.display.check_names import display_check
@@ -143,16 +141,9 @@ def _verdict_row(report: UserNodeReport) -> Row:
     cause = report.result.vacuous_reason or report.verdict.reason
     reason = f": {cause}" if cause and verdict in (Verdict.UNKNOWN, Verdict.VACUOUS) else ""
     if verdict is Verdict.PASS and report.warnings:
-        fails_if_strict = any(warning.code != INCOMPLETE_FILE for warning in report.warnings)
-        reason = " (with warnings; --strict makes them failures)" if fails_if_strict else " (with warnings)"
+        reason = " (with warnings)"
     elif verdict is Verdict.PASS and not list_checks(report.reporter.view):
         reason = " (no checker ran)"
-    death = report.reporter.dead_threads.find_unexpected()
-    checks = report.reporter.view.checks.keys() - report.unchecked.keys()
-    if verdict is Verdict.PASS and (
-        caveat := qualify_pass(death.event if death else "", checks, report.script, report.result.work)
-    ):
-        reason += f": {caveat}"
     return "verdict", verdict.upper() + manual + reason
 
 

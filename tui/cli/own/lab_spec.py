@@ -154,4 +154,5 @@ def parse_shared_options(options: dict[str, Any], command: tuple[bytes, ...]) ->
         init_timeout_us=options["init_timeout"] or NODE_INIT_TIMEOUT_US,
         is_strict=options["strict"],
         is_ordered=options["ordered"],
+        observes_recovery=True,
     )

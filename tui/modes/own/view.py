@@ -3,6 +3,7 @@
 from typing import NamedTuple
 
 from cluster.core.types import NodeId
+from cluster.reports.user_node_report import list_undecided
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.event_types.reported_state import ReportedState
 from cluster.telemetry.event_types.servers import CANDIDATE, LEADER, UNRESPONSIVE, ServerInfo
@@ -164,9 +165,6 @@ def describe_verdict(view: ClusterView) -> VerdictText:
         return VerdictText("", "no violation so far", "good")
     if result.vacuous_reason:
         return VerdictText("VACUOUS", result.vacuous_reason, "warn")
-    for check in view.checks.values():
-        if check.state == "unknown":
-            return VerdictText("UNKNOWN", f"{display_check(check.check_name)}: {check.evidence}", "warn")
-    if result.work and result.work.doubt:
-        return VerdictText("PASS", f"no check failed, but {result.work.doubt}", "warn")
+    if undecided := list_undecided(view):
+        return VerdictText("UNKNOWN", f"{display_check(undecided[0].check_name)}: {undecided[0].evidence}", "warn")
     return VerdictText("PASS", "no check failed" if view.checks else "nothing was checked", "good")

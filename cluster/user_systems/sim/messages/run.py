@@ -2,6 +2,7 @@
 
 import sys
 from collections import Counter
+from collections.abc import Iterable
 from contextlib import closing
 from functools import partial
 from pathlib import Path
@@ -9,6 +10,7 @@ from pathlib import Path
 from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.telemetry.event_types.messages import SIMULATED_BODY_CHARS_MAX
 from cluster.telemetry.events import Event, RoleReported
+from cluster.user_systems.application.ending import Wait
 from cluster.user_systems.maelstrom.engine import Engine
 from cluster.user_systems.protocol import control
 from cluster.user_systems.protocol.message import Message
@@ -87,6 +89,15 @@ class MessageRun(Run):
         super()._heal()
         # `Finish` ends all delays, which would silently shorten one that the user asked for.
         self._run_until(lambda: all(message.due_us <= self.clock.lab_us for message in self._delayed))
+        is_random = not self._setup.script
+        self._perform(self._checkers.recovery_wait.await_operations(self._describe_cluster(), is_one_of_many=is_random))
+
+    def _perform(self, waits: Iterable[Wait]) -> None:
+        for wait in waits:
+            node_s = len(self._setup.nodes) * (wait.timeout_us // SECOND)
+            self._lines_max += node_s * _MESSAGES_PER_NODE_S_MAX
+            self._turns_max += node_s * _TURNS_PER_NODE_S_MAX
+            super()._perform([wait])
 
     def _set_time(self, now_us: Micros) -> None:
         super()._set_time(now_us)

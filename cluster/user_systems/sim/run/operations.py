@@ -102,14 +102,26 @@ class PlannedGenerator(Generator):
         self._rngs = rngs
         self._admit = admit
         self._by_number = list(self._idle)
+        self._is_past_plan = False
         workload.choose_features()
+
+    def continue_past_plan(self, rate: float) -> None:
+        """Start random operations at this rate. They are no part of the setup, so shrinking cannot remove them."""
+        self._is_past_plan = True
+        self.set_rate(rate)
 
     @property
     def next_due_us(self) -> Micros | None:
+        if self._is_past_plan:
+            due_us = super().next_due_us
+            return None if due_us is None else due_us + 1  # it is rounded down, and the virtual clock must pass it
         # `set_rate` has set `_due_us` to the start of the workload.
         return int(self._due_us) + self._planned[0].at_us if self._rate and self._planned else None
 
     def advance(self) -> None:
+        if self._is_past_plan:
+            super().advance()
+            return
         while (due_us := self.next_due_us) is not None and due_us <= self._clock.lab_us:
             planned = self._planned.popleft()
             client = self._by_number[planned.client]
@@ -141,14 +153,14 @@ class Invocations:
         self._writes: set[int] = set()  # without those that are known to have failed
         self._latest: dict[int, int] = {}  # by client process
 
-    def record(self, line: HistoryLine, at_us: Micros) -> None:
+    def record(self, line: HistoryLine, at_us: Micros, *, is_planned: bool = True) -> None:
         """Follow one line of the history. `at_us` is its time on the setup's scale."""
         if line.kind == "fail":
             self._writes.discard(self._latest[line.process])
         elif line.kind == "invoke":
             request = self._latest[line.process] = line.message_id
             self._keys[request] = line.key
-            if not line.is_final:
+            if is_planned and not line.is_final:
                 self._invoked_us[request] = at_us
             if line.is_write:
                 self._writes.add(request)

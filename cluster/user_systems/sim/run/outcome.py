@@ -112,7 +112,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         situations, milestones: See `ReachCounter`.
         triggered: See `MilestoneStriker.counts`.
         risky_points: See `PointStriker.count_strikes`.
-        dead_thread, checks: See `qualify_pass`.
+        idle_faults: See `IdleFaults.index_requested`.
         answered: See `TrafficCounted`.
         work: See `RunChecked`.
     """
@@ -169,8 +169,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     milestones: dict[str, int] = {}
     triggered: dict[tuple[str, str], int] = {}
     risky_points: dict[str, int] = {}
-    dead_thread: str = ""
-    checks: frozenset[str] = frozenset()
+    idle_faults: dict[str, str] = {}
     answered: int = 0
     work: Work | None = None
 

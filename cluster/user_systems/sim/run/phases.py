@@ -13,7 +13,6 @@ import sys
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
-from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -42,8 +41,10 @@ from cluster.telemetry.events import CheckStatusChanged, Event, LabClosed, LabOp
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX
 from cluster.text.dead_threads import DeadThreads
+from cluster.user_systems.application.ending import Wait
 from cluster.user_systems.checking.checkers import AVAILABILITY, NO_CRASHES, PROTOCOL, RECOVERY, UserNodeCheckers
 from cluster.user_systems.checking.final_result import FinalResult
+from cluster.user_systems.checking.recovery_wait import Cluster
 from cluster.user_systems.protocol import control
 from cluster.user_systems.protocol.outbox import Clock
 from cluster.user_systems.router.invariant_files import load_invariants
@@ -86,6 +87,7 @@ class Run(ABC):
     log_chars_max: int | None = traffic.STDERR_CHARS_MAX
     clock_type: ClassVar[type[Clock]] = Clock
     _engine: RunEngine
+    _generator: PlannedGenerator
     _nodes: Nodes
     _commands: CommandRunner[Any]
 
@@ -105,7 +107,6 @@ class Run(ABC):
         clock.lab_us = clock.machine_us = _START_US
         self._rngs = KeyedRngs(setup.seed)
         self._started: list[PlannedOperation] = []
-        self._create_generator = partial(PlannedGenerator, setup.operations, self._started, self._rngs)
         self._invariants = load_invariants(launcher.state_options.invariant_paths, setup.nodes)
         for invariant in self._invariants:
             invariant.is_in_sweep = launcher.is_in_sweep
@@ -153,6 +154,11 @@ class Run(ABC):
     @abstractmethod
     def _tick_engine(self) -> None:
         """Do the engine's periodic work."""
+
+    def _create_generator(self, *arguments: Any, **options: Any) -> PlannedGenerator:
+        """Create the workload's generator for the engine, which supplies the arguments of any `Generator`."""
+        self._generator = PlannedGenerator(self._setup.operations, self._started, self._rngs, *arguments, **options)
+        return self._generator
 
     # ---- phases -----------------------------------------------------------------------------------------------------
 
@@ -234,6 +240,18 @@ class Run(ABC):
 
     def _await_recovery(self) -> None:
         self._run_until(lambda: self._nodes.are_ready, self.clock.lab_us + self._setup.options.init_timeout_us)
+
+    def _describe_cluster(self) -> Cluster:
+        return Cluster(
+            set_rate=self._generator.continue_past_plan,
+            is_violated=lambda: bool(self._violated_us),
+            has_missing_node=lambda: not self._nodes.are_ready,
+            report=self._handle_problem,
+        )
+
+    def _perform(self, waits: Iterable[Wait]) -> None:
+        for wait in waits:
+            self._run_until(wait.until, self.clock.lab_us + wait.timeout_us)
 
     def _run_final_reads(self) -> None:
         self._engine.execute(control.RunCommand(_FINISH_REQUEST, Finish().canonical()))
@@ -354,7 +372,8 @@ class Run(ABC):
             self._hint = self._hint or explain_lost_term(event, self._exited_us.get(event.node, 0))
 
     def _record_line(self, line: HistoryLine) -> None:
-        self._invocations.record(line, line.at_us - self._began_us)
+        is_planned = not self._checkers.recovery_wait.is_probing
+        self._invocations.record(line, line.at_us - self._began_us, is_planned=is_planned)
         self._progress.handle_line(line)
         if self._listener is not None:
             self._listener(line)
@@ -400,7 +419,6 @@ class Run(ABC):
         notes = _index_remarks(view.traffic.result.notes if view.traffic.result else (), {})
         if death := self._dead_threads.find_unexpected():
             notes[DEAD_THREAD_NOTE] = death.describe()
-        warnings = self._list_warnings()
         machines = self._nodes.machines.values()
         details = [detail for machine in machines for detail in machine.details]
         lost_changes = tuple(change for machine in machines for change in machine.lost_changes)
@@ -414,7 +432,7 @@ class Run(ABC):
             reason="" if findings else stop_reason or vacuous_reason or verdict.reason,
             findings=findings,
             undecided=undecided,
-            fails_if_strict=not findings and bool(warnings) and bool(list_warnings(view)),
+            fails_if_strict=not findings and self._checkers.has_oddity,
             trace_hash=self.trace.digest(),
             virtual_us=self.clock.lab_us,
             began_us=self._began_us,
@@ -434,7 +452,7 @@ class Run(ABC):
             has_lost_write=bool(durability.count_lost()),
             injected=tuple(self._commands.injected),
             script_results=tuple(self._commands.results.snapshot()),
-            warnings=warnings,
+            warnings=self._list_warnings(),
             notes=progress_notes
             | notes
             | self._notes
@@ -453,8 +471,7 @@ class Run(ABC):
             state_gaps=state_gaps,
             hint=self._hint,
             busy_node=self._busy_node,
-            dead_thread=death.event if death else "",
-            checks=frozenset(name for name, check in view.checks.items() if check.checked_count),
+            idle_faults=self._checkers.effects.index_requested(),
             unusable_code=self._engine.states.describe_unusable_code(),
             invariant_mistakes={each.name: each.describe_mistake() for each in self._invariants},
             incomplete_invariants={each.name: each.describe_incompleteness() for each in self._invariants},
@@ -470,7 +487,7 @@ class Run(ABC):
         return cost + (_HANG_COST if has_hung else 0)
 
     def _find_undecided(self, result: FinalResult) -> Finding | None:
-        for name in (*self._launcher.kind.checks, RECOVERY):
+        for name in (RECOVERY, *self._launcher.kind.checks):
             check = self._events.view.checks.get(name)
             if check and check.state == UNKNOWN:
                 return Finding(UNKNOWN, "", f"{name}: {check.evidence}")

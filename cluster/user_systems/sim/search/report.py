@@ -1,5 +1,7 @@
 """Derives the verdict of a sweep of a user's program, and builds its report."""
 
+from collections.abc import Iterator
+
 import msgspec
 from msgspec.structs import replace
 
@@ -9,15 +11,16 @@ from cluster.failure_story.diagnosis import Diagnosis, summarize_experiments
 from cluster.reports.base_report import Report
 from cluster.reports.skips import RunWarning
 from cluster.scripts.results import list_line_notes
-from cluster.scripts.verdict import derive_verdict
+from cluster.scripts.verdict import add_script_findings
 from cluster.telemetry.display.server_names import substitute_names
-from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
-from cluster.text.phrases import format_count
+from cluster.telemetry.verdict import ExitCode, Finding, FindingKind, RunVerdict, Verdict, decide
+from cluster.text.phrases import format_count, join_words
 from cluster.user_systems.sim.disk.machine import list_first
 from cluster.user_systems.sim.plan import SweepPlan
 from cluster.user_systems.sim.repros.repro import ProgramIdentity
 from cluster.user_systems.sim.run.diagnostics import FSYNC_NOTE
-from cluster.user_systems.sim.run.outcome import Extension, Finding, ProgramOutcome
+from cluster.user_systems.sim.run.outcome import Extension, ProgramOutcome
+from cluster.user_systems.sim.run.outcome import Finding as RunFinding
 from cluster.user_systems.sim.run.reach import Situation
 from cluster.user_systems.sim.search.coverage import Coverage, measure_coverage
 from cluster.user_systems.sim.search.stories import build_group_story
@@ -32,7 +35,7 @@ class Replay(msgspec.Struct, frozen=True):
     """How the replay of a repro compares with the stored run."""
 
     file: str
-    stored: Finding
+    stored: RunFinding
     difference: str  # "" if it is the same run
     is_reproduced: bool
     is_swept: bool  # whether the report is that of a sweep that followed the replay
@@ -116,7 +119,7 @@ class ProgramReport(Report, kw_only=True):
 def build_program_report(
     program: ProgramIdentity, plan: SweepPlan, totals: ProgramTotals, seeds_planned: int
 ) -> ProgramReport:
-    verdict = _derive_sweep_verdict(plan, totals)
+    verdict = decide(_list_findings(plan, totals))
     warnings = _list_warnings(plan, totals, verdict)
     failure = f"{verdict.reason}; " if verdict.kind is Verdict.VIOLATION else ""
     verdict = totals.apply_interrupt(verdict, 0 if plan.exploration else seeds_planned)
@@ -187,37 +190,47 @@ def _advise_on_failover(plan: SweepPlan, totals: ProgramTotals) -> str:
     return f"to test failover, use {'longer faults and ' if plan.script else ''}a longer --for"
 
 
-def _derive_sweep_verdict(plan: SweepPlan, totals: ProgramTotals) -> RunVerdict:
-    if divergence := totals.divergence:
+def _list_findings(plan: SweepPlan, totals: ProgramTotals) -> list[Finding]:
+    if divergence := totals.divergence:  # then no other result can be repeated
         cause = "the program is not deterministic:"
         if divergence.changed:
             cause = f"{list_first(divergence.changed)} changed during the sweep, and"
-        return RunVerdict(Verdict.UNKNOWN, f"{cause} two runs of seed {divergence.seed} differ")
-    is_vacuous = False
-    reason = ""
-    if Verdict.UNKNOWN in totals.verdicts:
-        reason = _describe_seeds(totals, Verdict.UNKNOWN)
-    elif not totals.seed_count:
-        reason = "no seed finished"
-    elif totals.is_mostly_vacuous:  # harsh conditions make some seeds vacuous even for a correct program
-        is_vacuous = True
-        reason = _describe_seeds(totals, Verdict.VACUOUS)
-    elif plan.exploration and plan.fault_kinds and not totals.faults.total():
-        is_vacuous = True
-        reason = "no fault was injected, and no action succeeded"
-    elif plan.exploration and _are_actions_broken(plan, totals):
-        is_vacuous = True
-        reason = f"no action succeeded: {next(iter(totals.action_failures.values())).text}"
-    checks = [group.finding.check for group in totals.violations]
-    verdict = derive_verdict(
-        totals.script_results, violated=bool(checks), inconclusive_reason=reason, is_vacuous=is_vacuous
-    )
-    if verdict.kind is not Verdict.VIOLATION:
-        return verdict
-    reason = totals.describe_violations(checks)
-    if checks and totals.faults.total() and all(group.fails_without_faults for group in totals.violations):
+        return [Finding(FindingKind.UNEXPLAINED, f"{cause} two runs of seed {divergence.seed} differ")]
+    findings = add_script_findings(list(_list_doubts(plan, totals)), totals.script_results)
+    if totals.violations or decide(findings).kind is Verdict.VIOLATION:
+        return [Finding(FindingKind.VIOLATED, _describe_violations(totals)), *findings]
+    return findings + [Finding(FindingKind.UNTESTED, text) for text in _describe_untested_faults(plan, totals)]
+
+
+def _describe_violations(totals: ProgramTotals) -> str:
+    reason = totals.describe_violations([group.finding.check for group in totals.violations])
+    if totals.violations and totals.faults.total() and all(group.fails_without_faults for group in totals.violations):
         reason += ", even without faults"
-    return replace(verdict, reason=reason)
+    return reason
+
+
+def _list_doubts(plan: SweepPlan, totals: ProgramTotals) -> Iterator[Finding]:
+    if Verdict.UNKNOWN in totals.verdicts:
+        yield Finding(FindingKind.UNEXPLAINED, _describe_seeds(totals, Verdict.UNKNOWN))
+    if not totals.seed_count:
+        yield Finding(FindingKind.UNEXPLAINED, "no seed finished")
+    if totals.is_mostly_vacuous:  # harsh conditions make some seeds vacuous even for a correct program
+        yield Finding(FindingKind.UNTESTED, _describe_seeds(totals, Verdict.VACUOUS))
+    if plan.exploration and plan.fault_kinds and not totals.faults.total():
+        yield Finding(FindingKind.UNTESTED, "no fault was injected, and no action succeeded")
+    if plan.exploration and _are_actions_broken(plan, totals):
+        yield Finding(FindingKind.UNTESTED, f"no action succeeded: {next(iter(totals.action_failures.values())).text}")
+
+
+def _describe_untested_faults(plan: SweepPlan, totals: ProgramTotals) -> list[str]:
+    """Describe the faults that the user has named, and that no seed has tested."""
+    texts = [text for text in totals.idle_faults.values() if text]
+    missing = [kind for kind in plan.fault_kinds if kind in plan.named_kinds and not totals.faults[kind]]
+    failed = [name for name in missing if name in totals.action_failures]
+    texts += [f"the action {name} never succeeded: {totals.action_failures[name].text}" for name in failed]
+    if missing:
+        texts.append(f"no seed injected {join_words(missing, 'or')}; run more --seeds, or shorten --faults")
+    return texts
 
 
 def _are_actions_broken(plan: SweepPlan, totals: ProgramTotals) -> bool:
@@ -316,7 +329,7 @@ def _list_warnings(plan: SweepPlan, totals: ProgramTotals, verdict: RunVerdict) 
             for name, each in totals.action_failures.items()
             if not totals.faults[name] and not totals.violations
         ]
-    elif missing and verdict.code is ExitCode.PASS:
+    elif missing and (verdict.code is ExitCode.PASS or plan.named_kinds) and not totals.groups:
         warnings.append(RunWarning("fault_not_injected", f"no fault of these kinds was injected: {', '.join(missing)}"))
     is_probed = kind_of(plan.options.servers).can_find_leader
     if is_probed and totals.has_struck_leader and not totals.leader_changes and verdict.code is not ExitCode.VIOLATION:

@@ -136,7 +136,7 @@ class ProgramTotals(BaseTotals):
         extensions: How many seeds lasted longer for each reason.
         action_failures: How often each action failed, and why it first did.
         settings: See `Coverage`.
-        dead_thread, checks: See `qualify_pass`.
+        idle_faults: As in `ProgramOutcome`. A fault that met anything in any seed has no text.
         seeds_without_election: See `lacks_election` of `ProgramOutcome`.
         busy_node, reconnecting_node: As in `ProgramOutcome`.
         is_late: Whether the time for new seeds is over.
@@ -181,8 +181,7 @@ class ProgramTotals(BaseTotals):
     action_failures: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
     settings: Counter[str] = msgspec.field(default_factory=Counter)
     risky_points: Counter[str] = msgspec.field(default_factory=Counter)
-    dead_thread: str = ""
-    checks: frozenset[str] = frozenset()
+    idle_faults: dict[str, str] = msgspec.field(default_factory=dict)
     seeds_without_election: int = 0
     busy_node: NodeId = ""
     reconnecting_node: NodeId = ""
@@ -268,11 +267,9 @@ class ProgramTotals(BaseTotals):
         self.faults.update("partition" if verb == "isolate" else verb for verb in verbs if verb != "action")
         self.faults.update(outcome.actions)
         self.failovers += outcome.failovers
-        self.dead_thread = self.dead_thread or outcome.dead_thread
         self.seeds_without_election += outcome.lacks_election
         self.busy_node = self.busy_node or outcome.busy_node
         self.reconnecting_node = self.reconnecting_node or outcome.reconnecting_node
-        self.checks |= outcome.checks
         self.shortest_us = min(self.shortest_us or outcome.ended_us, outcome.ended_us)
         self.longest_us = max(self.longest_us, outcome.ended_us)
         self.extensions.update(outcome.extensions)
@@ -313,6 +310,9 @@ class ProgramTotals(BaseTotals):
         self.triggered.update(outcome.triggered)
         self.risky_points.update(outcome.risky_points)
         self.settings.update(setup.list_settings())
+        for command, text in outcome.idle_faults.items():
+            if not text or command not in self.idle_faults:
+                self.idle_faults[command] = text
         for name, reasons in outcome.action_failures.items():
             self.action_failures.setdefault(name, SeedsWith(setup.seed, reasons[0])).count += len(reasons)
 

@@ -18,6 +18,7 @@ from cluster.telemetry.applications.activity import Baseline
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.events import Event, FaultBegan
 from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.verdict import Verdict
 from cluster.user_systems.application.aims import Aims
 from cluster.user_systems.application.restarts import RESTART_REASON
 from cluster.user_systems.application.runtime import Runtime, Wait
@@ -136,6 +137,7 @@ class ServerRun(Run):
             find_leader=find_current_leader,
             run_until=self._run_until,
             report_problem=self._handle_problem,
+            is_violated=lambda: bool(self._violated_us),
         )
 
     def _create_actions(self) -> SimulatedActions:
@@ -253,11 +255,16 @@ class ServerRun(Run):
         self._final_checks.check_reads()
         if self._setup.extends_final_checks and not self._violated_us:
             self._final_checks.check_writes()
-        if note := self._final_checks.unwritable_note:
-            self._notes["unwritable"] = note
+            self._final_checks.check_types(self._checkers.recovery.find_outages())
         self._check_stated_roles()
+        self._await_one_leader()
         super()._run_final_reads()
         self._perform(self._checkers.application.ending.list_last_steps(is_violated=bool(self._violated_us)))
+
+    def _await_one_leader(self) -> None:
+        for wait in self._checkers.recovery_wait.await_one_leader(self._describe_cluster()):
+            self._recovery.slow_monitors()
+            self._perform([wait])
 
     def _check_stated_roles(self) -> None:
         setup = self._setup
@@ -371,7 +378,7 @@ class ServerRun(Run):
         outcome = replace(outcome, notes=notes)
         if self._engine.is_dead:
             return self._final_checks.add_witness(outcome, self._invocations)
-        if self._recovery.hint:
+        if self._recovery.hint and outcome.verdict is not Verdict.UNKNOWN:  # whose reason has the hint
             return replace(outcome, notes={**notes, "recovery": f"recovery was not checked: {self._recovery.hint}"})
         pacer = self._commands.striker.pacer
         return add_vacuity_hint(

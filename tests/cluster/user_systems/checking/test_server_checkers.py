@@ -107,21 +107,21 @@ async def test_partition_must_block_traffic(workload, proxied, drops, is_vacuous
 
 
 @pytest.mark.parametrize(
-    ("timeline", "state"),
+    ("timeline", "is_lasting"),
     [
-        ("+" * 20 + "-" * 7, "violated"),
-        ("+" * 20 + "-" * 6, "ok"),
-        ("+" * 20 + "-" * 30 + "+", "ok"),
-        ("+" * 20 + "[" + "-" * 30, "ok"),
-        ("+" * 20 + "[--]" + "-" * 17, "ok"),
-        ("+" * 20 + "[--]" + "-" * 30, "violated"),
-        ("+" * 20 + "-" * 7 + "[--", "violated"),
-        ("----+" * 20 + "-" * 12, "ok"),
+        ("+" * 20 + "-" * 7, True),
+        ("+" * 20 + "-" * 6, False),
+        ("+" * 20 + "-" * 30 + "+", False),
+        ("+" * 20 + "[" + "-" * 30, False),
+        ("+" * 20 + "[--]" + "-" * 6, False),
+        ("+" * 20 + "[--]" + "-" * 7, True),
+        ("+" * 20 + "-" * 7 + "[--", True),
+        ("----+" * 20 + "-" * 12, False),
     ],
 )
-async def test_writes_that_never_recover_fail_a_strict_run(timeline, state):
+def test_outage_is_lasting_if_no_active_fault_explains_it(timeline, is_lasting):
     """Each character takes 0.5 s: a write succeeds (+) or fails (-), or a fault begins ([) or ends (])."""
-    run = ServerRun(is_strict=True)
+    run = ServerRun()
     for number, symbol in enumerate(timeline, 1):
         at_us = number * SECOND // 2
         if symbol == "[":
@@ -132,4 +132,4 @@ async def test_writes_that_never_recover_fail_a_strict_run(timeline, state):
             kinds = ("invoke", "ok" if symbol == "+" else "fail")
             lines = tuple(HistoryLine(1, kind, "write", "0", ("1",), at_us, "n1") for kind in kinds)
             run.checkers.add_history(HistoryBatch(lines, ()), at_us)
-    assert (await run.finish()).checks["strict"].state == state
+    assert any(each.is_lasting for each in run.checkers.recovery.find_outages().values()) == is_lasting

@@ -124,12 +124,11 @@ def test_healed_repetition_cannot_miss_its_expectation(sim):
 
 @pytest.mark.exhaustive
 @needs("native")
-def test_two_leaders_without_terms_are_a_warning(sim):
+def test_two_leaders_without_any_fault_are_unknown(sim):
     Path("servers.toml").write_text(SERVERS + 'role = { command = ["echo", "leader"], leader = "leader" }')
     report = sim("", "servers.toml", "--faults", "none", "--for", "3s")
-    [warning] = report["warnings"]
-    assert "leaders: store1" in warning["text"]
-    assert "strict_command" in report
+    assert report["verdict"] == "unknown"
+    assert "even without a fault; if each leads its own shard, set role.shard" in report["reason"]
 
 
 @pytest.mark.exhaustive
@@ -147,7 +146,7 @@ def test_action_that_ran_is_reported_as_failed(sim, capsys):
     assert sim("at 0 heal 9", "servers.toml", "--for", "1s")["reason"].startswith("not executed: ")
 
     report = sim("at 0 disk all full", "servers.toml", "--for", "5s", "--faults", "audit")
-    assert report["exit_code"] == 0
+    assert (report["exit_code"], report["reason"].partition(":")[0]) == (3, "the action audit never succeeded")
     assert any("failed: audit on store" in note for note in report["notes"])
     report = sim("at 0 action audit store1\nat 0.5 expect store1 down within 100ms", "servers.toml", "--for", "1s")
     assert report["violations"][0]["story"]["lines"][0]["text"].endswith(", and fails")
@@ -173,7 +172,7 @@ time.sleep(1000)
         pytest.param(("own", "--headless"), marks=pytest.mark.processes, id="own"),
     ],
 )
-def test_dead_thread_is_in_the_verdict_of_a_pass_and_in_the_story_of_a_failure(sim, capsys, command):
+def test_dead_thread_is_in_a_note_of_a_pass_and_in_the_story_of_a_failure(sim, capsys, command):
     Path("db.toml").write_text(DYING_THREAD)
 
     def report(script, *options):
@@ -182,8 +181,7 @@ def test_dead_thread_is_in_the_verdict_of_a_pass_and_in_the_story_of_a_failure(s
 
     code, out = report("at 0 heal")
     assert (code, out.count("ZeroDivisionError")) == (0, 1)
-    assert out.endswith("PASS: a thread of db died, and nothing but crashes was checked\n")
-    assert report("at 0 expect db up for 100ms")[1].endswith("PASS: a thread of db died\n")
+    assert out.endswith("PASS\n")
     code, out = report("at 1.5 expect db down within 100ms", "--json")
     document = json.loads(out)
     story = (document["violations"][0] if command[0] == "sim" else document)["story"]

@@ -93,11 +93,11 @@ def test_config_error_quotes_the_offending_line(capsys):
     assert re.search(r"""'appendfsync "sometimes"': argument.* must be""", capsys.readouterr().err)
 
 
-@pytest.mark.parametrize(("faults", "warns"), [("all", False), ("pause,partition", True)])
-def test_single_server_warns_only_about_named_network_faults(sim, faults, warns):
+@pytest.mark.parametrize(("faults", "is_untested"), [("all", False), ("pause,partition", True)])
+def test_single_server_is_vacuous_only_with_named_network_faults(sim, faults, is_untested):
     report = sim("cache.toml", "--faults", faults, "--for", "5s", "--rate", "40", "--seeds", "0..0")
-    assert report["exit_code"] == 0
-    assert ("partition" in str(report["warnings"])) == warns
+    assert report["exit_code"] == (3 if is_untested else 0)
+    assert ("partition" in report["reason"]) == is_untested
 
 
 def test_report_has_server_names_and_no_messages(failed_sweep):

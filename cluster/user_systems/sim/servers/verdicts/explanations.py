@@ -58,6 +58,6 @@ def add_vacuity_hint(
         hint = explain_no_election(outcome, engine, roles)
         return replace(outcome, hint=hint, lacks_election=lacks_election)
     failures = checkers.successes.last_failures
-    has_stopped = bool(checkers.recovery.describe())
+    has_stopped = any(outage.is_lasting for outage in checkers.recovery.find_outages().values())
     hint = suggest_next_step(outcome, engine, pacer, failures, had_leader=had_leader, has_stopped=has_stopped)
     return replace(outcome, hint=hint)

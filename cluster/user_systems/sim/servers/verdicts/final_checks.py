@@ -1,6 +1,7 @@
 """`FinalChecks`: reads all data after the faults, and fails the recovery check if no fault excuses a dead cluster."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
@@ -11,27 +12,31 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.user_systems.application.recovery import WAIT_MAX_US
 from cluster.user_systems.checking.checkers import RECOVERY
+from cluster.user_systems.checking.recovery import Outage
+from cluster.user_systems.checking.recovery_wait import advise_on_slow_recovery, excuse_outage
 from cluster.user_systems.protocol import control
 from cluster.user_systems.sim.run.operations import Invocations
 from cluster.user_systems.sim.run.outcome import ProgramOutcome
 from cluster.user_systems.sim.servers.actions import SimulatedActions
 from cluster.user_systems.sim.servers.engine import ServerEngine
 from cluster.user_systems.sim.servers.fleet import ServerFleet
-from cluster.user_systems.sim.servers.verdicts.recovery import RecoveryProbe, choose_wait_us, find_lasting_fault
+from cluster.user_systems.sim.servers.verdicts.recovery import (
+    RecoveryProbe,
+    Request,
+    choose_wait_us,
+    find_lasting_fault,
+)
 from cluster.user_systems.sim.setup import ProgramSetup
 
-_EXCUSED_WAIT_US: Final[Micros] = 10 * SECOND  # for a write whose failure is only worth a note
+_EXCUSED_WAIT_US: Final[Micros] = 10 * SECOND  # an older repro waits no longer for a write that a fault may prevent
 
 
 class FinalChecks:
-    """Call `record_healed` and `read_all_data`, then `check_reads`, and `check_writes` last.
+    """Call `record_healed` and `read_all_data`, then `check_reads`, `check_writes` and `check_types`.
 
     Args:
         injected: The faults that have begun. The list grows during the run.
         run_until: Advances the simulation until a condition holds.
-
-    Attributes:
-        unwritable_note: Set if no server accepted a write, but a fault excuses that.
     """
 
     def __init__(
@@ -46,6 +51,7 @@ class FinalChecks:
         find_leader: Callable[[], NodeId | None],
         run_until: Callable[[Callable[[], bool]], None],
         report_problem: Callable[[control.Problem], None],
+        is_violated: Callable[[], bool],
     ) -> None:
         self._setup = setup
         self._engine = engine
@@ -56,11 +62,12 @@ class FinalChecks:
         self._find_leader = find_leader
         self._run_until = run_until
         self._report_problem = report_problem
+        self._is_violated = is_violated
+        self._is_unrecovered = False
         self._clock = engine.loop.clock
         self._has_wiped = False
         self._ended_us: Micros = 0
         self._healed_us: Micros = 0
-        self.unwritable_note = ""
 
     def record_wipe(self) -> None:
         self._has_wiped = True
@@ -75,57 +82,91 @@ class FinalChecks:
         workload.request_final_reads()
         self._run_until(lambda: workload.is_finished)
 
+    @property
+    def _wait_us(self) -> Micros:
+        return choose_wait_us(self._setup.options, self._injected, self._ended_us)
+
+    @property
+    def _has_result(self) -> bool:
+        return self._engine.is_dead or self._is_unrecovered or bool(self._probe.hint)
+
     def check_reads(self) -> None:
-        probe = self._probe
-        read = probe.choose_read()
+        read = self._probe.choose_read()
         if read is None:
             return
-        ready_timeout_us = self._setup.options.init_timeout_us
-        wait_us = choose_wait_us(ready_timeout_us, self._injected, self._ended_us)
-        if excuse := self._excuse_outage(wait_us):
-            probe.hint = f"even a correct cluster may stay down after {excuse}; read its logs (--log-dir)"
+        excuse = self._excuse_outage(self._wait_us)
+        if excuse and (self._is_violated() or not self._setup.options.observes_recovery):
+            self._probe.hint = f"even a correct cluster may stay down after {excuse}; read its logs (--log-dir)"
             return
-        probing = probe.run(lambda: read, self._healed_us + wait_us, ready_timeout_us)
-        self._run_until(self._engine.observe(probing).done)
-        if probe.has_recovered:
+        self._await_success(lambda: read)
+        if self._probe.has_recovered:
             self.read_all_data()
-        elif probe.errors:
-            self._report_dead("read acknowledged data", ViolationDetail())
+        else:
+            self._report_failure("read acknowledged data", excuse, ViolationDetail())
 
     def check_writes(self) -> None:
         probe = self._probe
-        if self._engine.is_dead or probe.hint or not probe.write_types:
+        if self._has_result or not probe.write_types:
             return
-        ready_timeout_us = self._setup.options.init_timeout_us
-        wait_us = choose_wait_us(ready_timeout_us, self._injected, self._ended_us)
-        if excuse := self._excuse_outage(wait_us) or find_lasting_fault(self._injected):
+        excuse = self._excuse_refusal()
+        if excuse:
             attempt = self._engine.observe(probe.try_until(probe.choose_write, self._clock.lab_us + _EXCUSED_WAIT_US))
             self._run_until(attempt.done)
-            if errors := attempt.result():
-                self.unwritable_note = (
-                    f"no server accepted a write at the end of the run ({next(iter(errors.values()))}), "
-                    f"but even a correct cluster may refuse them after {excuse}"
-                )
-            return
-        probing = probe.run(probe.choose_write, self._healed_us + wait_us, ready_timeout_us)
+            if not attempt.result() or not self._setup.options.observes_recovery:
+                return
+        self._await_success(probe.choose_write)
+        self._report_refusal("accept a write", excuse, ViolationDetail(operation="write"))
+
+    def check_types(self, outages: Mapping[str, Outage]) -> None:
+        """Try each type of operation that had stopped working for a while, because others may work without it."""
+        for name, outage in outages.items():
+            if outage.is_lasting and self._setup.options.observes_recovery and not self._has_result:
+                self._await_success(partial(self._probe.choose_type, name))
+                self._report_refusal(f"complete a {name}", self._excuse_refusal(), ViolationDetail())
+
+    def _await_success(self, choose: Callable[[], Request | None]) -> None:
+        deadline_us = self._healed_us + min(self._wait_us, WAIT_MAX_US)
+        probing = self._probe.run(choose, deadline_us, self._setup.options.init_timeout_us)
         self._run_until(self._engine.observe(probing).done)
+
+    def _report_refusal(self, ability: str, excuse: str, detail: ViolationDetail) -> None:
+        probe = self._probe
         # A leader without a `client` may accept the writes that no client can send to it.
         leaders = [each for each in self._engine.sandbox.servers if each.node == self._find_leader()]
         if probe.errors and leaders and not leaders[0].client:
             probe.hint = f"no client could write, but the leader, {leaders[0].name}, has no `client`"
-        elif probe.errors:
-            self._report_dead("accept a write", ViolationDetail(operation="write"))
+        if not probe.has_recovered:
+            self._report_failure(ability, excuse, detail)
 
-    def _report_dead(self, ability: str, detail: ViolationDetail) -> None:
+    def _report_failure(self, ability: str, excuse: str, detail: ViolationDetail) -> None:
+        """Report a probe that has not succeeded. The cluster is dead unless a fault or a client may be the reason."""
+        probe = self._probe
+        options = self._setup.options
+        waited_us = self._clock.lab_us - self._healed_us
+        since = "all faults" if self._injected else "the workload"
+        text = f"no server could {ability} {waited_us // SECOND} s after {since} had ended"
+        if probe.hint:
+            self._report_unrecovered(f"{text}: {probe.hint}")
+            return
+        text += f": {next(iter(probe.errors.values()))}"
+        if excuse:
+            self._report_unrecovered(f"{text}; {excuse_outage(excuse)}")
+            return
+        if options.observes_recovery:
+            text += f"; {advise_on_slow_recovery(options, self._wait_us)}"
         cluster = self._engine.cluster
-        node = next(filter(cluster.find_progress, self._setup.nodes), next(iter(self._probe.errors)))
+        node = next(filter(cluster.find_progress, self._setup.nodes), next(iter(probe.errors)))
         detail = replace(detail, progress=cluster.find_progress(node))
         self._engine.is_dead = True
-        waited_s = (self._clock.lab_us - self._healed_us) // SECOND
-        since = "all faults" if self._injected else "the workload"
-        error = next(iter(self._probe.errors.values()))
-        text = f"no server could {ability} {waited_s} s after {since} had ended: {error}"
         self._report_problem(control.Problem(node, control.ProblemKind.DEAD, text, detail=detail))
+
+    def _report_unrecovered(self, text: str) -> None:
+        self._is_unrecovered = True
+        if self._setup.options.observes_recovery:
+            self._report_problem(control.Problem("", control.ProblemKind.UNRECOVERED, text))
+
+    def _excuse_refusal(self) -> str:
+        return self._excuse_outage(self._wait_us) or find_lasting_fault(self._injected)
 
     def _excuse_outage(self, wait_us: Micros) -> str:
         """Name an event after which a correct cluster may need an operator, or return ""."""

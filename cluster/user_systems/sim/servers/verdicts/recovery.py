@@ -18,8 +18,9 @@ from cluster.commands import model
 from cluster.commands.script import ScriptLine
 from cluster.commands.targets import CLIENT
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.telemetry.history.history_line import INVALID_RESPONSE, HistoryLine
-from cluster.user_systems.application.recovery import allow_recovery_us
+from cluster.telemetry.history.history_line import INVALID_RESPONSE, NOT_SWAPPED, HistoryLine
+from cluster.telemetry.specs import UserNodeOptions
+from cluster.user_systems.application.recovery import choose_time_to_recover_us
 from cluster.user_systems.sim.servers.engine import ServerEngine
 from cluster.user_systems.workloads.base import Client, Operation
 from cluster.user_systems.workloads.lin_kv import build_read, parse_key_or_value
@@ -40,10 +41,10 @@ _TRANSIENT_FAULTS: Final = (
     | model.Refuse
 )
 
-_Request = tuple[Client, Operation]
+Request = tuple[Client, Operation]
 
 
-def choose_wait_us(ready_timeout_us: Micros, faults: Sequence[ScriptLine], ended_us: Micros) -> Micros:
+def choose_wait_us(options: UserNodeOptions, faults: Sequence[ScriptLine], ended_us: Micros) -> Micros:
     """Return how long a correct cluster may take to recover from faults that were all healed by `ended_us`."""
     extra_us = 0
     for line in faults:
@@ -58,7 +59,7 @@ def choose_wait_us(ready_timeout_us: Micros, faults: Sequence[ScriptLine], ended
         elif isinstance(command, model.Drift):
             delay_us = round(delay_us * max(1, command.factor))
         extra_us = max(extra_us, delay_us)
-    return allow_recovery_us(ready_timeout_us, extra_us)
+    return choose_time_to_recover_us(options, extra_us)
 
 
 def find_lasting_fault(faults: Sequence[ScriptLine]) -> str:
@@ -113,7 +114,7 @@ class RecoveryProbe:
         elif line.is_final and not line.is_write:
             self._final_failures[line.key] = line.f
 
-    def choose_read(self) -> _Request | None:
+    def choose_read(self) -> Request | None:
         """Return a valid read of acknowledged data that the final reads have missed, or None."""
         unread = [key for key in (*self._final_failures, *self._written) if key not in self._final_successes]
         key = next((key for key in unread if key in self._written), None)
@@ -123,20 +124,31 @@ class RecoveryProbe:
         client, operation = self._clients.last_reads[failed_type]
         return client, build_read(parse_key_or_value(key)) if key else operation
 
-    def choose_write(self) -> _Request | None:
+    def choose_write(self) -> Request | None:
         """Return a new write of a type that has succeeded, or None if there is none."""
+        return self._draw(lambda operation: operation.f in self.write_types and not operation.is_read)
+
+    def choose_type(self, name: str) -> Request | None:
+        """Return a new operation of this type, or None if the workload has no more."""
+        return self._draw(lambda operation: operation.f == name)
+
+    def _draw(self, is_wanted: Callable[[Operation], bool]) -> Request | None:
         client = self._clients.create(self._servers[0].node)
         for _ in range(_DRAWS_MAX):
             operation = self._engine.cluster.workload.next_operation(client)
-            if operation.f in self.write_types and not operation.is_read:
+            if is_wanted(operation):
                 return client, operation
         return None
 
-    async def run(self, choose: Callable[[], _Request | None], deadline_us: Micros, ready_timeout_us: Micros) -> None:
+    def slow_monitors(self) -> None:
+        """Probe the servers less often, because those commands would be most of a long wait's cost."""
+        for monitor in self._engine.cluster.monitors.values():
+            monitor.interval_s = _INTERVAL_S
+
+    async def run(self, choose: Callable[[], Request | None], deadline_us: Micros, ready_timeout_us: Micros) -> None:
         """Send the requests that `choose` returns, until one succeeds."""
         self.has_recovered = False
-        for monitor in self._engine.cluster.monitors.values():  # their commands would be most of the wait's cost
-            monitor.interval_s = _INTERVAL_S
+        self.slow_monitors()
         earlier_bytes = self._count_response_bytes()
         self._engine.exited_adapters.clear()
         first_errors = await self.try_until(choose, deadline_us)
@@ -176,14 +188,14 @@ class RecoveryProbe:
         return counts
 
     def list_witness(self) -> Iterator[str]:
-        assert self._last_write is not None
-        yield f"{self._last_write.node} acknowledged the last write at {self._last_write.at_us / SECOND:.3f} s"
+        if self._last_write is not None:
+            yield f"{self._last_write.node} acknowledged the last write at {self._last_write.at_us / SECOND:.3f} s"
         for node, error in self.errors.items():
             state = "never became ready again" if node in self._unready else "is ready"
             yield f"{node} {state}; last {self._verb}: {error}"
 
     async def try_until(
-        self, choose: Callable[[], _Request | None], deadline_us: Micros, *, is_routed: bool = True
+        self, choose: Callable[[], Request | None], deadline_us: Micros, *, is_routed: bool = True
     ) -> dict[NodeId, str]:
         """Return {} once a server serves a request, or else each server's error after the deadline."""
         results = asyncio.Queue[tuple[str, str]]()
@@ -199,7 +211,8 @@ class RecoveryProbe:
                 self._clients.invoke(*request, lambda *result: results.put_nowait(result), is_recorded=False, node=node)
                 outcome, errors[server.node] = await results.get()
                 # A write also counts if it is acknowledged after its timeout.
-                if outcome == "ok" or (self._verb == "write" and self._clients.written_us != written_us):
+                has_written = self._verb == "write" and self._clients.written_us != written_us
+                if outcome == "ok" or has_written or errors[server.node] == NOT_SWAPPED:
                     return {}
             if is_last_round:
                 return errors

@@ -22,6 +22,7 @@ PRELUDE = "import os\nrestarted = lambda: os.path.exists(sys.argv[1] + '/again')
 FILE = """
 workload = "WORKLOAD"
 ready_timeout = "2s"
+time_to_recover = "60s"
 [server.db]
 command = ["sh", "-c", "cd {data}; [ -e once ] && touch again; touch once; exec sleep 9999"]
 client = ["PYTHON", "-S", "{dir}/adapter.py", "{data}"]
@@ -62,9 +63,10 @@ def test_unreachable_data_fails_the_recovery_check(tmp_path, workload, override,
     assert [finding.check for finding in outcome.findings] == ["recovery"]
 
 
-@pytest.mark.parametrize(("down_s", "script"), [(60, ()), (150, ("at 1 skew db +120s for 1s",))])
-def test_slow_recovery_passes(tmp_path, down_s, script):
-    assert run(write_file(tmp_path, f"age < {down_s} and {DEAD}"), *script, CRASH).verdict == "pass"
+def test_slow_recovery_passes(tmp_path):
+    path = write_file(tmp_path, f"age < 150 and {DEAD}")
+    path.write_text(path.read_text().replace('time_to_recover = "60s"', ""))
+    assert run(path, CRASH).verdict == "pass"
 
 
 @pytest.mark.parametrize(
@@ -78,10 +80,10 @@ def test_slow_recovery_passes(tmp_path, down_s, script):
         ("restarted() and sys.exit(1)", (), "the adapter broke"),
     ],
 )
-def test_outage_with_an_excuse_proves_nothing(tmp_path, override, script, note):
+def test_outage_with_an_excuse_is_unknown(tmp_path, override, script, note):
     outcome = run(write_file(tmp_path, override, rest=SPARE), *script, CRASH)
-    assert outcome.verdict == "vacuous"
-    assert note in outcome.notes["recovery"]
+    assert outcome.verdict == "unknown"
+    assert note in outcome.reason
 
 
 @pytest.mark.parametrize(
@@ -89,13 +91,17 @@ def test_outage_with_an_excuse_proves_nothing(tmp_path, override, script, note):
     [
         ("f == 'read' and dict(code=10)", "lacks an operation"),
         ("f == 'read' and dict(code=13)", "how the client sends read"),
-        ("(f != 'read' or restarted()) and dict(code=11)", "raise --for"),
     ],
 )
 def test_service_that_never_worked_is_not_dead(tmp_path, override, hint):
     outcome = run(write_file(tmp_path, override), CRASH)
     assert outcome.verdict == "vacuous"
     assert hint in outcome.hint
+
+
+def test_reads_that_never_work_again_fail_although_no_write_has_worked(tmp_path):
+    outcome = run(write_file(tmp_path, "(f != 'read' or restarted()) and dict(code=11)"), CRASH)
+    assert [finding.check for finding in outcome.findings] == ["recovery"]
 
 
 def test_one_server_that_serves_the_data_is_enough(tmp_path):
@@ -117,7 +123,7 @@ def test_new_adapter_cannot_hide_a_table_that_the_server_has_lost(tmp_path, at_s
     (tmp_path / "a.py").write_text(f"import socket, sys\n{PRELUDE}is_first = not restarted()\n{at_start}{adapter}")
     keys = "ports = ['client']\nclient = ['{python}', '-S', '{dir}/a.py', '{data}', '{client}']"
     (tmp_path / "db.toml").write_text(
-        "workload = 'g-set'\nready_timeout = '2s'\n" + python_table("server.db", server, keys)
+        "workload = 'g-set'\nready_timeout = '2s'\ntime_to_recover = '60s'\n" + python_table("server.db", server, keys)
     )
     assert [finding.check for finding in run(tmp_path / "db.toml", CRASH).findings] == [check]
 
@@ -156,7 +162,7 @@ def test_cluster_that_never_accepts_a_write_again_fails(tmp_path, workload, scri
 def test_late_or_unique_writes_pass(tmp_path, override):
     outcome = run(write_file(tmp_path, override, "g-set"), CRASH)
     assert (outcome.verdict, outcome.findings) == ("pass", ())
-    assert not {"recovery", "unwritable"} & outcome.notes.keys()
+    assert "recovery" not in outcome.notes
 
 
 @pytest.mark.parametrize(
@@ -167,18 +173,24 @@ def test_late_or_unique_writes_pass(tmp_path, override):
         ("at 1 skew db +1s for 100ms", "a skew fault"),
     ],
 )
-def test_refused_writes_with_an_excuse_keep_their_verdict(tmp_path, line, excuse):
+def test_refused_writes_with_an_excuse_are_unknown(tmp_path, line, excuse):
     path = write_file(tmp_path, READ_ONLY)
     outcome = run(path, line, CRASH)
-    assert outcome.verdict == "pass"
-    assert outcome.notes["unwritable"].endswith(f"may refuse them after {excuse}")
+    assert outcome.verdict == "unknown"
+    assert f"may need an operator after {excuse}" in outcome.reason
+
+
+def test_one_type_of_operation_that_never_works_again_fails(tmp_path):
+    with open_sweep(write_file(tmp_path, f"f == 'cas' and {DEAD}"), CRASH, for_s=8, rate=30) as (launcher, plan):
+        [finding] = run_program(launcher, choose_setup(plan, 0)).findings
+    assert finding.evidence.startswith("no server could complete a cas")
 
 
 def test_writes_are_not_required_of_a_standby_whose_leader_has_no_client(tmp_path):
     leader = SPARE + "role = { command = ['echo', 'primary'], leader = 'primary' }"
     outcome = run(write_file(tmp_path, READ_ONLY, rest=leader), CRASH)
-    assert not outcome.findings
-    assert "the leader, spare, has no `client`" in outcome.notes["recovery"]
+    assert outcome.verdict == "unknown"
+    assert "the leader, spare, has no `client`" in outcome.reason
 
 
 def test_older_repro_does_not_probe_writes(tmp_path):

@@ -21,20 +21,20 @@ client = "redis://127.0.0.1:{client}"
 SCRIPT = "at 0.5 pause all for 10ms"
 
 
-def run(path, *script, **options):
+def run(path, *script, verdict="vacuous", **options):
     with open_sweep(path, SCRIPT, *script, **options) as (launcher, plan):
         outcome = run_program(launcher, choose_setup(plan, 0))
-    assert outcome.verdict == "vacuous"
+    assert outcome.verdict == verdict
     return outcome
 
 
 def test_store_that_turns_read_only_has_one_outage_and_its_adapter_is_not_blamed(tmp_path):
     override = "f == 'cas' and dict(code=22) or f == 'write' and age > 4 and dict(code=11)"
     # Without a fault that excuses it, the store would fail the recovery check.
-    outcome = run(write_file(tmp_path, override), "at 1 skew db +1s for 100ms", for_s=15, rate=30)
+    outcome = run(write_file(tmp_path, override), "at 1 skew db +1s for 100ms", verdict="unknown", for_s=15, rate=30)
     (outage,) = outcome.outages
     assert (outage.operation, round(outage.began_us / SECOND), round(outage.ended_us / SECOND)) == ("write", 4, 15)
-    assert "stopped working" in outcome.hint
+    assert "no server could accept a write" in outcome.reason
 
 
 def test_adapter_whose_cas_always_fails_is_blamed(tmp_path):

@@ -63,7 +63,7 @@ def run(tmp_path):
     [
         ("g-set", "f == 'read' and 3 < age < 55 and dict(value=[])", "pass"),
         ("g-set", "f == 'read' and 3 < age and dict(value=[])", "violation"),
-        ("g-set", "3 < age and dict(code=11)", "vacuous"),
+        ("g-set", "3 < age and dict(code=11)", "unknown"),
         ("lin-kv", "3 < age < 55 and dict(code=11)", "pass"),
     ],
 )
