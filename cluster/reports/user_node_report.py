@@ -22,7 +22,7 @@ from cluster.telemetry.event_types.reported_state import format_facts
 from cluster.telemetry.event_types.run_results import RunChecked, WarningGroup
 from cluster.telemetry.event_types.traffic import PHASE_FAILED
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.telemetry.verdict import ExitCode, Finding, FindingKind, RunVerdict, Verdict, decide
+from cluster.telemetry.verdict import ExitCode, Finding, FindingKind, RunVerdict, decide
 from cluster.telemetry.view import ClusterView
 
 # The fields that are copied from the report of a built-in lab (`Reporter.document`).
@@ -75,13 +75,6 @@ def list_undecided(view: ClusterView) -> list[CheckStatusChanged]:
     """Return the checks that could not decide. Recovery is first, because an outage explains the others."""
     undecided = [check for check in view.checks.values() if check.state == "unknown"]
     return sorted(undecided, key=lambda check: check.check_name != "recovery")
-
-
-def classify_exit_code(view: ClusterView, code: int) -> Verdict:
-    """Return the verdict of a run that ended with this exit code."""
-    if code == ExitCode.UNKNOWN and view.traffic.result is not None and view.traffic.result.vacuous_reason:
-        return Verdict.VACUOUS
-    return {0: Verdict.PASS, 1: Verdict.VIOLATION, 2: Verdict.ERROR, 4: Verdict.ERROR}.get(code, Verdict.UNKNOWN)
 
 
 def list_warnings(view: ClusterView) -> list[WarningGroup]:

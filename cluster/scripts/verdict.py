@@ -6,7 +6,7 @@ from cluster.commands import display_command
 from cluster.scripts.results import LineResult
 from cluster.scripts.schedule import executed_command
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
-from cluster.telemetry.verdict import Finding, FindingKind, RunVerdict, decide
+from cluster.telemetry.verdict import Finding, FindingKind
 
 _NOT_ATTEMPTED = (CommandOutcome.REJECTED, CommandOutcome.NOT_RUN)
 
@@ -22,25 +22,6 @@ def add_script_findings(findings: Sequence[Finding], line_results: Sequence[Line
         return list(findings)
     text = f"{_name_failure(unsuccessful[0])}: {_describe_first(unsuccessful)}"
     return [*findings, Finding(FindingKind.UNEXPLAINED, text)]
-
-
-def derive_verdict(
-    line_results: Sequence[LineResult],
-    *,
-    violated: bool,
-    environment_error: str = "",
-    inconclusive_reason: str = "",
-    is_vacuous: bool = False,
-) -> RunVerdict:
-    """Return the verdict of a run of the built-in cluster."""
-    findings = []
-    if violated:
-        findings.append(Finding(FindingKind.VIOLATED))
-    if environment_error:
-        findings.append(Finding(FindingKind.ERROR, environment_error))
-    if inconclusive_reason:
-        findings.append(Finding(FindingKind.UNTESTED if is_vacuous else FindingKind.UNEXPLAINED, inconclusive_reason))
-    return decide(add_script_findings(findings, line_results))
 
 
 def _name_failure(result: LineResult) -> str:

@@ -35,11 +35,11 @@ _TEXT_FIELDS = {
     *("entries", "evidence", "examples", "key", "unknown", "vacuous_reason", "value", "values", "witness"),
     *("condition", "crash_details", "event", "point", "notes", "state_gaps", "state_notes", "warnings"),
     *("emptied", "incomplete_invariants", "invariant_mistakes", "key_notes", "unusable_code"),
-    *("action_failures", "dead_thread", "hint"),
+    *("action_failures", "hint", "idle_faults"),
 }
 # The fields that can quote a program's output. No run takes its input from them, so a wrong guess changes no result.
 _OUTPUT_FIELDS = {
-    *("action_failures", "answer", "crash_details", "dead_thread", "description", "detail", "evidence", "hint"),
+    *("action_failures", "answer", "crash_details", "description", "detail", "evidence", "hint"),
     *("message", "notes", "reason", "stopped_by", "text", "vacuous_reason", "warnings", "witness"),
 }
 # The fields that can quote a command or a server, but whose ordinary words have a meaning, or which readers compare.

@@ -123,6 +123,7 @@ class LabOptions:
                 leader_field=leader_field,
                 is_strict=bool(self.strict),
                 is_ordered=bool(self.ordered),
+                observes_recovery=True,
             ),
         )
 

@@ -11,9 +11,9 @@ from cluster.core.types import NodeId
 from cluster.lab.session.live import LiveSession, LostSupervisor
 from cluster.reports.report import Reporter
 from cluster.scripts.results import ScriptTracker
-from cluster.scripts.verdict import derive_verdict
+from cluster.scripts.verdict import add_script_findings
 from cluster.telemetry.events import Event
-from cluster.telemetry.verdict import RunVerdict
+from cluster.telemetry.verdict import Finding, FindingKind, RunVerdict, decide
 from cluster.telemetry.view import ClusterView
 
 READY_TIMEOUT_S = 20.0  # for all nodes to start and elect a leader
@@ -100,14 +100,14 @@ class LabDriver:
 
     def derive_verdict(self) -> RunVerdict:
         reporter = self.reporter
-        unknown = reporter.inconclusive_reason and f"the run could not be fully checked: {reporter.inconclusive_reason}"
-        lines = reporter.script.results.snapshot()
-        return derive_verdict(
-            lines,
-            violated=reporter.violated,
-            environment_error=self._describe_environment_failure(),
-            inconclusive_reason=unknown,
-        )
+        findings = []
+        if reporter.violated:
+            findings.append(Finding(FindingKind.VIOLATED))
+        if failure := self._describe_environment_failure():
+            findings.append(Finding(FindingKind.ERROR, failure))
+        if reason := reporter.inconclusive_reason:
+            findings.append(Finding(FindingKind.UNEXPLAINED, f"the run could not be fully checked: {reason}"))
+        return decide(add_script_findings(findings, reporter.script.results.snapshot()))
 
     def _describe_environment_failure(self) -> str:
         view = self.reporter.view

@@ -10,14 +10,14 @@ import msgspec
 from cluster.check.violation import Violation
 from cluster.reports.skips import RunWarning, Skips
 from cluster.scripts.results import list_line_notes
-from cluster.scripts.verdict import derive_verdict
+from cluster.scripts.verdict import add_script_findings
 from cluster.sim.counters import RunCounters, name_fault_counter
 from cluster.sim.run import Outcome
 from cluster.sim.run_policy import describe_implied_settings
 from cluster.sim.setup import FAULTS, Setup, display_fault_kind
 from cluster.sim.sweep.base import BaseTotals
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
-from cluster.telemetry.verdict import RunVerdict
+from cluster.telemetry.verdict import Finding, FindingKind, RunVerdict, decide
 from cluster.text.phrases import format_count
 
 
@@ -58,12 +58,10 @@ class SweepTotals(BaseTotals):
             unknown = "VACUOUS: no leader was elected or no write was acknowledged, so the run proves nothing"
         elif self._has_chosen_faults and (missing := self._describe_missing_faults()):
             unknown = f"{missing}; run more seeds, steps or nodes, or remove them from --faults"
-        return derive_verdict(
-            self.script_results,
-            violated=self.violating_seeds > 0,
-            inconclusive_reason=unknown,
-            is_vacuous=not self.unchecked_seeds,
-        )
+        findings = [Finding(FindingKind.VIOLATED)] if self.violating_seeds else []
+        if unknown:
+            findings.append(Finding(FindingKind.UNEXPLAINED if self.unchecked_seeds else FindingKind.UNTESTED, unknown))
+        return decide(add_script_findings(findings, self.script_results))
 
     @property
     def vacuous(self) -> bool:

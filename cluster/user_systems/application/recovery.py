@@ -23,13 +23,14 @@ _READY_TIMEOUTS: Final = 3  # a restart, an election and a replay of the log can
 _FAILURES_MIN: Final = 2  # one can be the stale connection that any pool finds after a fault
 _RETRY_US: Final[Micros] = 6 * SECOND  # a caller that retries at all usually does so within 5 s at first
 TIMEOUT_US: Final[Micros] = 32 * SECOND  # a caller that has a timeout at all usually has one of up to 30 s
-# A correct application may need an operator after these. After a wrong clock, a lease can stay valid for any time.
+# A correct system may need an operator after these. After a wrong clock, a lease can stay valid for any time.
 _LASTING_FAULTS: Final = {
     "action": "an action",
     "wipe": "a wipe",
     "disk": "a disk fault",
     "skew": "a clock fault",
     "drift": "a clock fault",
+    "corrupt": "corrupted messages",
 }
 
 

@@ -14,9 +14,9 @@ from cluster.core.types import SECOND, Micros
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.text.phrases import join_words
-from cluster.user_systems.application.ending import Wait
 from cluster.user_systems.application.faults import FaultHistory
-from cluster.user_systems.application.recovery import choose_time_to_recover_us
+from cluster.user_systems.application.recovery import choose_time_to_recover_us, find_lasting_fault
+from cluster.user_systems.application.runtime import Wait
 from cluster.user_systems.checking.leader_overlaps import LeaderOverlaps
 from cluster.user_systems.checking.recovery import Outage, RecoveryCheck
 from cluster.user_systems.protocol.control import Problem, ProblemKind
@@ -28,15 +28,6 @@ _BUSY_RATE: Final = 10
 _SLOW_RATE: Final = 1
 _FAILURES_MIN: Final = 2  # of a type during the wait; one can be a request from before it
 _SHARD_ADVICE: Final = "if each leads its own shard, set role.shard; otherwise make role.leader match only a leader"
-# A correct system may need an operator after these. After a wrong clock, a lease can stay valid for any time.
-_LASTING_FAULTS: Final = {
-    "action": "an action",
-    "wipe": "a wipe",
-    "disk": "a disk fault",
-    "skew": "a clock fault",
-    "drift": "a clock fault",
-    "corrupt": "corrupted messages",
-}
 
 
 class Cluster(NamedTuple):
@@ -175,10 +166,8 @@ class RecoveryWait:
         return f"the run went on for {self.time_us // SECOND} s without a fault"
 
     def _excuse_by_event(self, cluster: Cluster) -> str:
-        events = [name for verb, name in _LASTING_FAULTS.items() if verb in self._faults.verbs]
-        if cluster.has_missing_node():
-            events.append("a node's exit")
-        return excuse_outage(events[0]) if events else ""
+        event = find_lasting_fault(self._faults) or ("a node's exit" if cluster.has_missing_node() else "")
+        return event and excuse_outage(event)
 
     def _excuse_by_client(self, working: Sequence[str]) -> str:
         servers = self._kind.servers

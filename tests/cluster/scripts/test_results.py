@@ -4,9 +4,10 @@ import pytest
 
 from cluster.commands.script import parse_script_lines
 from cluster.scripts.results import VALUES_MAX, LineResult, ScriptTracker
-from cluster.scripts.verdict import derive_verdict
+from cluster.scripts.verdict import add_script_findings
 from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.events import CommandDone
+from cluster.telemetry.verdict import Finding, FindingKind, Verdict, decide
 
 
 def line_with(*outcomes):
@@ -34,18 +35,21 @@ def line_with(*outcomes):
 def test_overall_outcome_and_exit_code(outcomes, overall, code):
     line = line_with(*outcomes.split())
     assert line.document()["outcome"] == overall
-    assert derive_verdict([line], violated=False).code == code
+    assert decide(add_script_findings([], [line])).code == code
 
 
-def test_violation_outranks_environment_which_outranks_unknown():
-    rejected = [line_with("rejected")]
-    assert (
-        derive_verdict([line_with("missed")], violated=False, environment_error="disk", inconclusive_reason="gap").code
-        == 1
-    )
-    assert derive_verdict(rejected, violated=True, environment_error="disk").code == 1
-    assert derive_verdict(rejected, violated=False, environment_error="disk", inconclusive_reason="gap").code == 4
-    assert derive_verdict([line_with("done")], violated=False, inconclusive_reason="gap").code == 3
+@pytest.mark.parametrize(
+    ("outcome", "kind", "verdict"),
+    [
+        ("missed", FindingKind.ERROR, Verdict.VIOLATION),
+        ("rejected", FindingKind.VIOLATED, Verdict.VIOLATION),
+        ("rejected", FindingKind.ERROR, Verdict.ERROR),
+        ("rejected", FindingKind.UNTESTED, Verdict.VACUOUS),
+        ("done", FindingKind.UNEXPLAINED, Verdict.UNKNOWN),
+    ],
+)
+def test_only_a_missed_line_outranks_the_other_findings(outcome, kind, verdict):
+    assert decide(add_script_findings([Finding(kind)], [line_with(outcome)])).kind is verdict
 
 
 def test_values_of_a_repeated_get_are_bounded_and_say_so():

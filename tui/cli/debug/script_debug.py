@@ -11,13 +11,14 @@ from cluster.reports.base_report import Remarks
 from cluster.reports.skips import FAULT_WITHOUT_EFFECT
 from cluster.scripts.results import LineResult
 from cluster.scripts.schedule import base_run_length_us, default_run_length_us
-from cluster.scripts.verdict import derive_verdict
+from cluster.scripts.verdict import add_script_findings
 from cluster.sim.branches.branch import RECORDED_STEPS_MAX, Branch
 from cluster.sim.run import Outcome, build_outcome
 from cluster.sim.run_policy import describe_implied_settings
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.sweep.totals import SweepTotals
+from cluster.telemetry.verdict import decide
 from tui.cli.script_report import script_rows, warning_rows
 
 
@@ -68,7 +69,8 @@ def _report_outcome(outcome: Outcome, lines: Sequence[ScriptLine]) -> Remarks:
 
 def derive_script_exit_code(branch: Branch) -> int:
     """Return the exit code that the results of the script's lines call for."""
-    return int(derive_verdict(branch.outcome().lines if branch.setup.script else (), violated=False).code)
+    lines = branch.outcome().lines if branch.setup.script else ()
+    return int(decide(add_script_findings([], lines)).code)
 
 
 def format_notices(report: Remarks) -> list[str]:

@@ -13,7 +13,6 @@ import click
 from msgspec.structs import replace
 
 from cluster.failure_story.model import FailureStory
-from cluster.reports.user_node_report import classify_exit_code
 from cluster.runtime.retention import in_use
 from cluster.server_file.arguments import is_address
 from cluster.server_file.log_secrets import mask_output
@@ -24,6 +23,8 @@ from cluster.server_file.tokens import find_tokens, name_strings
 from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX
 from cluster.telemetry.events import Event
 from cluster.telemetry.specs import LabSpec
+from cluster.telemetry.verdict import Verdict
+from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
 from cluster.text.output_files import save_output
 from cluster.text.output_marks import LOG_HEADER
@@ -188,4 +189,11 @@ def _build_page(spec: LabSpec, steps: Steps, code: int, reason: str, results: Se
         command += f" <<'END'\n# A script counts from the workload's start.\n{script}\nEND"
     caveat = "# Real-time runs vary, and this does not repeat commands that were typed during the run."
     sources = {"Command": f"{caveat}\n{command}", **read_server_file(file)}
-    return Page(run, classify_exit_code(run.view, code), details, sources, secrets).render()
+    return Page(run, _name_verdict(run.view, code), details, sources, secrets).render()
+
+
+def _name_verdict(view: ClusterView, code: int) -> Verdict:
+    """Return the verdict that has given a run this exit code."""
+    if code == Verdict.VACUOUS.exit_code and view.traffic.result is not None and view.traffic.result.vacuous_reason:
+        return Verdict.VACUOUS
+    return {0: Verdict.PASS, 1: Verdict.VIOLATION, 2: Verdict.ERROR, 4: Verdict.ERROR}.get(code, Verdict.UNKNOWN)

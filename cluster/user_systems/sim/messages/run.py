@@ -10,7 +10,7 @@ from pathlib import Path
 from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.telemetry.event_types.messages import SIMULATED_BODY_CHARS_MAX
 from cluster.telemetry.events import Event, RoleReported
-from cluster.user_systems.application.ending import Wait
+from cluster.user_systems.application.runtime import Wait
 from cluster.user_systems.maelstrom.engine import Engine
 from cluster.user_systems.protocol import control
 from cluster.user_systems.protocol.message import Message

@@ -41,7 +41,7 @@ from cluster.telemetry.events import CheckStatusChanged, Event, LabClosed, LabOp
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX
 from cluster.text.dead_threads import DeadThreads
-from cluster.user_systems.application.ending import Wait
+from cluster.user_systems.application.runtime import Wait
 from cluster.user_systems.checking.checkers import AVAILABILITY, NO_CRASHES, PROTOCOL, RECOVERY, UserNodeCheckers
 from cluster.user_systems.checking.final_result import FinalResult
 from cluster.user_systems.checking.recovery_wait import Cluster
