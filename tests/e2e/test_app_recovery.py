@@ -1,5 +1,7 @@
 """`faultline app`, with real programs that recover late, never, or only because they are restarted."""
 
+import re
+
 import pytest
 
 from tests.e2e.test_app_command import COURIER, DEPOT, NO_FINDING, QUICK_RECOVERY, app, describe_customer
@@ -46,10 +48,9 @@ def test_only_the_fault_that_leaves_a_worker_stuck_fails(app):
 def test_slow_recovery_passes_unless_the_file_allows_less_time(app):
     only = ("--only", "desk to depot … response lost")
     [cell] = app(BREAKER, *only)["cells"]
-    assert (cell["result"], cell["notes"]) == (
-        "pass",
-        ["the application worked as before only 100 s after the last fault"],
-    )
+    assert cell["result"] == "pass"
+    [note] = cell["notes"]
+    assert re.fullmatch(r"the application worked as before only 10\d s after the last fault", note)
     [failure] = app(QUICK_RECOVERY + BREAKER, *only)["failures"]
     assert "still fails, 20 s after the last fault" in failure["story"]["lines"][-1]["text"]
     assert "time_to_recover" in failure["story"]["advice"][0]

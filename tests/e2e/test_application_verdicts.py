@@ -173,7 +173,7 @@ async def run_in_real_time(case, folder, runtime, starting):
     "is_sample", [pytest.param(True, id="sample"), pytest.param(False, id="others", marks=pytest.mark.slow)]
 )
 async def test_verdicts_in_real_time(tmp_path, runtime, is_sample):
-    """The labs overlap, because some of them wait for the time to recover. They start one by one, to keep the load low."""
+    """The labs overlap, because some of them wait long. They start one by one, to keep the load low."""
     cases = [case for case in CASES if ((case.api, case.driver) in REAL_TIME_SAMPLE) == is_sample]
     starting = asyncio.Lock()
     async with asyncio.TaskGroup() as tasks:

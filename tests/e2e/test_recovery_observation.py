@@ -1,9 +1,13 @@
 """A worker that stays silent, a response that stays changed and a check that is late, with real programs."""
 
 import pytest
+from msgspec.structs import replace
 
+from cluster.core.types import SECOND
 from cluster.user_systems.sim.driver import run_program
 from cluster.user_systems.sim.plan import choose_setup
+from cluster.user_systems.sim.search.candidates import CandidateRunner
+from cluster.user_systems.sim.search.shrink import shrink
 from tests.cluster.user_systems.sim.servers.rig import open_sweep, python_table
 from tests.e2e.shop import check_table
 from tests.e2e.test_servers import finish, start_text
@@ -128,3 +132,18 @@ async def test_restart_proves_in_real_time_that_a_worker_was_stuck(labs, tmp_pat
     await lab.until(lambda view: not view.faults and view.nodes["n1"].epoch == 2)
     view = await finish(lab)
     assert (view.checks["recovery"].state, view.checks["recovery"].evidence[:16]) == ("violated", "worker was stuck")
+
+
+@needs("native")
+def test_failure_that_waits_in_vain_is_shrunk_with_short_waits_and_confirmed_with_the_whole(tmp_path):
+    restarts = python_table("server.archive", "open('{data}/starts', 'a').write('x')\ntime.sleep(1e6)")
+    check = check_table("once", 'test "$(cat {archive.data}/starts)" = x', "precheck = false\nwithin = ''")
+    (tmp_path / "app.toml").write_text(restarts + check)
+    with open_sweep(tmp_path / "app.toml", for_s=3, faults="none") as (launcher, plan):
+        faults = ("at 0.5 pause n1 for 200ms", "at 1 crash n1 for 200ms")
+        failing = run_program(launcher, replace(choose_setup(plan, 0), faults=faults))
+        runner = CandidateRunner(launcher)
+        best = shrink(launcher, failing, ("once", ""), lambda _: None, runner=runner).best
+    assert [line.command.verb for line in best.injected] == ["crash"]
+    assert best.setup.options == failing.setup.options
+    assert [outcome for _, outcome in runner.known if outcome and outcome.virtual_us > 500 * SECOND] in ([], [best])

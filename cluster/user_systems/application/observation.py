@@ -97,13 +97,13 @@ class RecoveryObservation:
             self._work = self._runtime.read_work()
             recovery = self._assess()
             self._changes = self._compare()
+            is_only_slow = bool(self._changes) and self._changes[0].symptom is Symptom.SLOW  # until a window ends
             if self._learn_from_control():
-                troubled_us = 0  # it may have been no trouble at all
+                troubled_us = troubled_us if is_only_slow else 0  # it may have been no trouble at all
                 continue
             if recovery.find_outage() or self._find_stopped():
                 break
             reason = recovery.explain_wait() or self._explain_wait()
-            is_only_slow = bool(self._changes) and self._changes[0].symptom is Symptom.SLOW  # until a window ends
             if reason and not self._is_on_trial and not is_only_slow:
                 troubled_us = self._now_us + POLL_US
             if not reason and not self._is_on_trial:

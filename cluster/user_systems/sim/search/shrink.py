@@ -36,6 +36,7 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.failure_story.diagnosis import HANG
 from cluster.scripts.expectation import CHECK_NAME
 from cluster.user_systems.application.patterns import Pattern
+from cluster.user_systems.application.recovery import SIMULATED_RECOVERY_US
 from cluster.user_systems.checking.checkers import NO_CRASHES, RECOVERY
 from cluster.user_systems.checking.durability import DurabilityCheck
 from cluster.user_systems.sim.messages.loops import LOOP
@@ -59,6 +60,7 @@ _WAIT_US: Micros = 2 * SECOND  # for a violation after the workload: a request's
 _LEAD_US: Micros = 300 * MS  # before the first fault, for a few writes
 _AFTERMATH_US: Micros = 2 * SECOND  # an aimed fault can wait a second for its request, and a retry follows it
 _LONG_US: Micros = 30 * SECOND  # only a pause that outlasts a lease is this long
+_SHORT_WAIT_US: Micros = 20 * SECOND  # enough for a few timeouts, and for the control run
 _FEW_FAULTS = 4  # most bugs need no more
 
 
@@ -90,7 +92,11 @@ def shrink(
     continues from the runs of `seeds` that `runner` already knows, and shares their budget. `keeps_cause` can reject a
     run that has the finding for another reason.
     """
-    search = Shrinker(runner or CandidateRunner(launcher), failing, kind, progress, effort, seeds, keeps_cause)
+    runner = runner or CandidateRunner(launcher)
+    if quick := _shrink_with_short_waits(launcher, failing, kind, effort, runner, keeps_cause):
+        progress(quick.best)
+        return quick
+    search = Shrinker(runner, failing, kind, progress, effort, seeds, keeps_cause)
     if kind == (UNKNOWN, LOOP):
         search.try_first([replace(search.setup, loop_stop="at-once")])
     if kind == (UNKNOWN, HANG):  # the last operation is the likeliest trigger
@@ -113,6 +119,41 @@ def shrink(
             _keep_nearest_faults(search)
         search.repeat(_simplify_conditions, _keep_cited, _remove_faults, _remove_points, _remove_operations, _shorten)
     search.finish()
+    return search
+
+
+def _shrink_with_short_waits(
+    launcher: Launcher,
+    failing: ProgramOutcome,
+    kind: tuple[str, str],
+    effort: int,
+    runner: CandidateRunner,
+    keeps_cause: Callable[[ProgramOutcome], bool],
+) -> Shrinker | None:
+    """A run that waits in vain spends nearly all of its time on that wait, and would leave the budget few attempts.
+
+    Return a search whose `best` has the whole wait again. Return None if that passes, because its work was only late.
+    """
+    options = failing.setup.options
+    waited_us = failing.virtual_us - failing.began_us - failing.ended_us
+    if not options.observes_recovery or options.time_to_recover_us or waited_us < SIMULATED_RECOVERY_US // 2:
+        return None
+    if kind[0] not in (*launcher.kind.checks, RECOVERY):
+        return None
+
+    def run(setup: ProgramSetup, time_to_recover_us: Micros) -> ProgramOutcome | None:
+        setup = replace(setup, options=replace(setup.options, time_to_recover_us=time_to_recover_us))
+        outcome = runner.run_alone(Candidate(setup, None, limit_turns(failing)))
+        return outcome if outcome and outcome.find(kind) else None
+
+    hurried = run(failing.setup, _SHORT_WAIT_US)
+    if hurried is None:
+        return None
+    search = shrink(launcher, hurried, kind, lambda _: None, effort, runner, (), keeps_cause)
+    confirmed = run(search.best.setup, 0)
+    if confirmed is None:
+        return None
+    search.best = confirmed
     return search
 
 
@@ -160,6 +201,8 @@ class Shrinker:
         self._too_few = defaultdict[tuple[str, ...], list[set[PlannedOperation]]](list)  # by the faults
         self.needs_fault = False
         self._complete = failing
+        waits_us = failing.setup.options.time_to_recover_us
+        earlier = [outcome for outcome in earlier if outcome.setup.options.time_to_recover_us == waits_us]
         self._keep(min([failing, *filter(self._fails, earlier)], key=lambda each: _size(self._trim(each))))
 
     def is_budget_spent(self) -> bool:

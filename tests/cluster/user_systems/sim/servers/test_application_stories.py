@@ -14,7 +14,9 @@ pytestmark = [pytest.mark.exhaustive, needs("native"), needs("redis-server"), ne
 
 
 def shell_table(table, script, keys=""):
-    """Return a table whose script calls Redis as `r`."""
+    """Return a table whose script calls Redis as `r`. A check fails at once, unless `keys` has a `within`."""
+    if table.startswith("check.") and "within" not in keys:
+        keys += "\nwithin = '0s'"
     return f"[{table}]\ncommand = ['sh', '-c', '''alias r='redis-cli -u {{redis.url}}'\n{script}''']\n{keys}\n"
 
 
@@ -87,7 +89,7 @@ def test_write_that_is_rolled_back_to_a_savepoint_is_not_called_committed(path):
     command = ["psql", "-X", "{db.url}", *(f"--command={each}" for each in statements)]
     path.write_text(
         f"[server.db]\npreset = 'postgres'\n[server.shop]\ndriver = true\ncommand = {command}\n"
-        "[check.sold]\nprecheck = false\n"
+        "[check.sold]\nprecheck = false\nwithin = '0s'\n"
         "command = ['psql', '-XAt', '{db.url}', '-c', 'TABLE mails EXCEPT TABLE sales']\n"
     )
     assert [line.text for line in run_story(path).lines[:-1]] == [
