@@ -1,11 +1,12 @@
-"""Runs `faultline app` on variants of one application, and compares each verdict with the variant's harm.
+"""Runs `faultline app` and `sim` on variants of one application, and compares each verdict with the variant's harm.
 
 To read the misses of variants 0 to 159, run `python -m tests.audits.applications.audit 0 160`. With `--out FOLDER`,
-each variant's files and report stay in a folder of its own, and a second audit runs only those that have no report.
+each run's files and report stay in a folder of its own, and a second audit repeats only the runs without a report.
 """
 
 import argparse
 import json
+import re
 import subprocess
 import sys
 import tempfile
@@ -13,17 +14,23 @@ from collections import Counter
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
+from typing import NamedTuple
 
-from tests.audits.applications.files import CHECK, write_files
+from tests.audits.applications.commands import RANDOM_SEEDS, Command, build_arguments
+from tests.audits.applications.files import CHECK, add_line, write_files
 from tests.audits.applications.variants import Harm, Variant, choose_quick_variants, list_variants
 
 LAUNCHER = Path(__file__).parents[3] / "faultline"
+FULL_COMMANDS = (Command.TABLE, Command.SCRIPT, Command.RANDOM)  # a table includes the trigger's cell
 _CELLS_SHOWN_MAX = 3
+_QUOTED_LINE = re.compile(r"add `(?P<line>\w+ = [^`]+)` to \[(?P<table>server\.\w+)\]")
 
 
 class Outcome(StrEnum):
     PASSED = "correct, and passes"
-    FALSE_ALARM = "correct, but does not pass"
+    DECLARED = "correct, and passes with the line that its finding quotes"
+    DOUBTED = "correct, but stays inconclusive"
+    FALSE_ALARM = "correct, but fails"
     CAUGHT = "broken, and fails"
     UNDECIDED = "broken, but only UNKNOWN"
     MISSED = "broken, but passes"
@@ -31,31 +38,41 @@ class Outcome(StrEnum):
     CELL_MISSED = "broken, but passes a cell that stops it"
 
 
-ERRORS = (Outcome.FALSE_ALARM, Outcome.MISSED, Outcome.MISJUDGED, Outcome.CELL_MISSED)
+ERRORS = (Outcome.DOUBTED, Outcome.FALSE_ALARM, Outcome.MISSED, Outcome.MISJUDGED, Outcome.CELL_MISSED)
 
 
 @dataclass(frozen=True)
 class Judgement:
-    """A variant, and the JSON report of its table."""
+    """A variant, and a command's JSON report. `advice` is the finding of an earlier run, whose line was added."""
 
     variant: Variant
+    command: Command
     report: dict
+    advice: str = ""
 
     @property
     def outcome(self):
         verdict = self.report["verdict"]
+        has_passed = verdict in ("pass", "good")
+        has_failed = verdict in ("violation", "violated")
         if self.variant.harm is Harm.NONE:
-            return Outcome.PASSED if verdict == "pass" else Outcome.FALSE_ALARM
-        if verdict == "pass":
+            if has_passed:
+                return Outcome.DECLARED if self.advice else Outcome.PASSED
+            return Outcome.FALSE_ALARM if has_failed else Outcome.DOUBTED
+        if has_passed:
             return Outcome.MISSED
         if self._list_missed_cells():  # another cell's mark would hide these
             return Outcome.CELL_MISSED
-        if verdict == "unknown" and self._list_cells("unknown"):
+        if verdict == "unknown" and (self._list_cells("unknown") or self.report.get("unknowns")):
             return Outcome.UNDECIDED
         # Every variant works without faults, and none has both kinds of harm.
-        failed = self._list_cells("fail")
-        harms = {Harm.DATA if CHECK in cell["failed_checks"] else Harm.OUTAGE for cell in failed}
-        return Outcome.CAUGHT if verdict == "violation" and harms == {self.variant.harm} else Outcome.MISJUDGED
+        harms = {Harm.DATA if CHECK in checks else Harm.OUTAGE for checks in self._list_failed_checks()}
+        return Outcome.CAUGHT if has_failed and harms == {self.variant.harm} else Outcome.MISJUDGED
+
+    def _list_failed_checks(self):
+        """Return the names of the checks that each failing cell or seed has failed."""
+        of_seeds = [[violation["monitor"]] for violation in self.report.get("violations", ())]
+        return of_seeds + [cell["failed_checks"] for cell in self._list_cells("fail")]
 
     def _list_cells(self, *results):
         return [cell for cell in self.report.get("cells", ()) if cell["result"] in results]
@@ -66,7 +83,9 @@ class Judgement:
         return [cell for cell in self._list_cells("pass") if _loses_charge(cell)]
 
     def __str__(self):
-        lines = [f"{self.variant} ({self.variant.harm}): {self.outcome}"]
+        lines = [f"{self.variant} ({self.variant.harm}), {self.command}: {self.outcome}"]
+        if self.advice:
+            lines.append(f"at first: {self.advice}")
         lines.append(f"{self.report['verdict']}: {self.report['reason']}")
         cells = self._list_missed_cells() or self._list_cells("fail", "unknown")
         for cell in cells[:_CELLS_SHOWN_MAX]:
@@ -81,12 +100,9 @@ def _loses_charge(cell):
     return is_charge and cell["fault"] in ("request lost", "response lost")
 
 
-def run_table(variant, folder, launcher=LAUNCHER, options=()):
-    """Return the report of `faultline app`, whose files go to `folder`."""
-    path = write_files(variant, folder)
-    command = [str(launcher), "app", path.name, "--json", "--jobs", "1", *options]
-    if variant.harm is not Harm.NONE:
-        command += ["--stop", "1"]  # the other cells cannot change the verdict
+def run_faultline(arguments, folder, launcher=LAUNCHER):
+    """Return the command's JSON report."""
+    command = [str(launcher), *arguments, "--json", "--jobs", "1"]
     process = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
     report = json.loads(process.stdout or "{}")
     if "verdict" not in report:
@@ -94,30 +110,57 @@ def run_table(variant, folder, launcher=LAUNCHER, options=()):
     return report
 
 
-def audit(variants, out, launcher=LAUNCHER):
-    """Yield the judgement of each variant. Save its report under `out`, or read the one that is there."""
-    for variant in variants:
-        folder = out / str(variant)
-        path = folder / "report.json"
-        if not path.exists():
-            report = run_table(variant, folder, launcher)
-            path.write_text(json.dumps(report, indent=1))
-        yield Judgement(variant, json.loads(path.read_text()))
+class Settings(NamedTuple):
+    launcher: Path = LAUNCHER
+    time_to_recover_s: int | None = None
+    seeds: str = RANDOM_SEEDS
+
+
+def list_runs(variants, commands=FULL_COMMANDS):
+    return [(variant, command) for variant in variants for command in commands if command.suits(variant)]
+
+
+def judge(variant, command, out, settings):
+    """Return a variant's judgement. Save its report under `out`, or read the one that is there."""
+    folder = out / f"{variant}.{command}"
+    path = folder / "report.json"
+    if not path.exists():
+        result = _run(variant, command, folder, settings)
+        path.write_text(json.dumps(result, indent=1))
+    return Judgement(variant, command, **json.loads(path.read_text()))
+
+
+def _run(variant, command, folder, settings):
+    """If the finding about a correct variant quotes a line, add it as a user would, and run once more."""
+    path = write_files(variant, folder, settings.time_to_recover_s)
+    arguments = build_arguments(command, variant, path, settings.seeds)
+    report = run_faultline(arguments, folder, settings.launcher)
+    quote = _QUOTED_LINE.search(report["reason"])
+    if variant.harm is not Harm.NONE or report["verdict"] != "unknown" or not quote:
+        return {"report": report}
+    add_line(path, quote["table"], quote["line"])
+    return {"report": run_faultline(arguments, folder, settings.launcher), "advice": report["reason"]}
 
 
 def format_report(judgements):
-    """List the variants whose verdict is wrong or undecided, and then count each outcome."""
+    """List the runs that are not simply right, and then count each outcome of each command."""
     lines = [str(each) for each in judgements if each.outcome not in (Outcome.PASSED, Outcome.CAUGHT)]
-    counts = Counter(each.outcome for each in judgements)
-    lines += [f"{counts[outcome]:4} {outcome}" for outcome in Outcome]
+    counts = Counter((each.command, each.outcome) for each in judgements)
+    lines.append("".join(f"{command:>7}" for command in Command))
+    for outcome in Outcome:
+        row = "".join(f"{counts[command, outcome]:7}" for command in Command)
+        lines.append(f"{row}  {outcome}")
     return "\n".join(lines)
 
 
 def _parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("start", metavar="FROM", type=int, nargs="?", help="the first variant's number")
-    parser.add_argument("end", metavar="TO", type=int, nargs="?", help="without FROM and TO, audit the slice of CI")
+    parser.add_argument("end", metavar="TO", type=int, nargs="?", help="without FROM and TO, audit the variants of CI")
     parser.add_argument("--variant", help="audit only this one, such as api.redis.retries.endless")
+    parser.add_argument("--command", type=Command, choices=Command, action="append", help="default: all but cell")
+    parser.add_argument("--seeds", default=RANDOM_SEEDS, metavar="A..B", help="the seeds of the random faults")
+    parser.add_argument("--time-to-recover", type=int, metavar="SECONDS", help="default: ten minutes, which is slow")
     parser.add_argument("--launcher", type=Path, default=LAUNCHER, help="the ./faultline of another checkout")
     parser.add_argument("--out", type=Path, metavar="FOLDER", help="keep the files and the reports here")
     parser.add_argument("--no-run", action="store_true", help="only write the files to --out")
@@ -139,12 +182,14 @@ def main():
     arguments, variants = _parse_arguments()
     if arguments.no_run:
         for variant in variants:
-            sys.stdout.write(f"{write_files(variant, arguments.out / str(variant))}\n")
+            sys.stdout.write(f"{write_files(variant, arguments.out / str(variant), arguments.time_to_recover)}\n")
         return
+    settings = Settings(arguments.launcher.absolute(), arguments.time_to_recover, arguments.seeds)
     judgements = []
     with tempfile.TemporaryDirectory() as scratch:
-        for judgement in audit(variants, arguments.out or Path(scratch), arguments.launcher.absolute()):
-            sys.stderr.write(f"{judgement.variant}: {judgement.outcome}\n")
+        for variant, command in list_runs(variants, arguments.command or FULL_COMMANDS):
+            judgement = judge(variant, command, arguments.out or Path(scratch), settings)
+            sys.stderr.write(f"{variant}, {command}: {judgement.outcome}\n")
             judgements.append(judgement)
     sys.stdout.write(format_report(judgements) + "\n")
 

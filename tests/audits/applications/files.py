@@ -5,6 +5,7 @@ import py_compile
 import shutil
 from pathlib import Path
 
+from tests.audits.applications.shop import BREAKER_S, FOREVER_S
 from tests.audits.applications.variants import POSTGRES_STORES
 
 CHECK = "ledger"
@@ -19,18 +20,27 @@ _DRIVER_KEYS = {
 }
 
 
-def write_files(variant, folder):
-    """Return the path of the server file."""
+def write_files(variant, folder, time_to_recover_s=None):
+    """Return the path of the server file. A breaker that closes again adds its time to `time_to_recover_s`."""
     folder.mkdir(parents=True, exist_ok=True)
     # Every process would otherwise compile the program again.
     py_compile.compile(shutil.copy(_PROGRAM, folder), doraise=True)
     lines = [f"# {variant}: {variant.harm}"]
+    if time_to_recover_s:
+        breaker_s = BREAKER_S.get(variant.reaction, 0)
+        extra_s = breaker_s if breaker_s < FOREVER_S else 0
+        lines.append(f'time_to_recover = "{time_to_recover_s + extra_s}s"')
     for name, table in _build_tables(variant).items():
         lines += ["", f"[{name}]"]
         lines += [f"{key} = {json.dumps(value)}" for key, value in table.items()]
     path = folder / "app.toml"
     path.write_text("\n".join(lines) + "\n")
     return path
+
+
+def add_line(path, table, line):
+    header = f"[{table}]\n"
+    path.write_text(path.read_text().replace(header, f"{header}{line}\n"))
 
 
 def _build_tables(variant):
@@ -63,11 +73,11 @@ def _build_tables(variant):
         tables["server.worker"] = run("worker", name="{name}", data="{data}") | server
     if variant.shape == "standby":
         tables["server.worker"]["count"] = 2
+    if variant.reaction == "loader":
+        tables["server.loader"] = run("loader") | server
     tables["server.buyer"] = run("driver", **buyer) | _DRIVER_KEYS[variant.driver]
 
     check = run("check", "{store.client}", driver_data="{buyer.data}", cashier_data=cashier_data)
     check["precheck"] = False  # it would only cost time
-    if variant.reaction == "breaker-2min":
-        check["within"] = "10min"
     tables[f"check.{CHECK}"] = check
     return tables

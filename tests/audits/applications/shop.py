@@ -18,10 +18,33 @@ STORE_TIMEOUT_S = 2
 API_TIMEOUT_S = 5
 LEASE_S = 3
 ATTEMPTS = 3
-POOL_SLOTS = 8  # a leak empties the pool in four seconds
+POOL_SLOTS = {"leaks": 8, "leaks-slowly": 18}  # these pools are empty four and nine seconds after an error
+STOCK = {"sells-out": 16, "sells-out-late": 30}  # before and after the end of a table's baseline
+JOB_S = 0.8  # in a pool, so that two threads keep up with the orders, and one does not
+SETTLE_INTERVAL_S = 25  # longer than the rest of a short run, so that the check fails at first
+LOADED_ORDERS = 30
 ORDER_COUNTS = {"finite": 24, "quits": 24, "suite": 12}
 FOREVER_S = 10**6
-BREAKER_S = {"breaker": 3, "breaker-45s": 45, "breaker-2min": 120, "stuck-breaker": FOREVER_S}
+BREAKER_S = {"breaker": 3, "limiter": 20, "breaker-45s": 45, "breaker-2min": 120, "stuck-breaker": FOREVER_S}
+# The API's responses, if they are not the usual ones. The text of a redirect is also its target.
+CONFIRMATIONS = {
+    "see-other": (303, "/orders/ORDER"),
+    "stuck-see-other": (303, "/orders/ORDER"),
+    "ok-false": (200, '{"ok": true, "id": "ORDER"}'),
+    "stuck-ok-false": (200, '{"ok": true, "id": "ORDER"}'),
+}
+REJECTIONS = {
+    "redirects": (302, "/error"),
+    "stuck-redirect": (302, "/error"),
+    "see-other": (303, "/error"),
+    "stuck-see-other": (303, "/error"),
+    "error-in-200": (200, "error"),
+    "stuck-error-in-200": (200, "error"),
+    "ok-false": (200, '{"ok": false, "id": "ORDER"}'),
+    "stuck-ok-false": (200, '{"ok": false, "id": "ORDER"}'),
+    "limiter": (429, "slow down"),
+    "stuck-limiter": (429, "slow down"),
+}
 
 
 def wait(seconds):
@@ -116,6 +139,15 @@ def format_http(head, body):
     return f"{head}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
 
 
+def format_response(status, text):
+    head = f"HTTP/1.1 {status} Status"
+    if 300 <= status < 400:
+        head += f"\r\nLocation: {text}"
+    if text.startswith("{"):
+        head += "\r\nContent-Type: application/json"
+    return format_http(head, text)
+
+
 class Died(Exception):
     """Ends a program's loop, although its process stays up."""
 
@@ -136,7 +168,7 @@ def serve_http(port, handle):
                 words, body = connection.read_message()
                 with lock:
                     status, text = handle(words[1], body)
-                connection.send(format_http(f"HTTP/1.1 {status} Status", text))
+                connection.send(format_response(status, text))
         except Died:
             has_died = True
         except OSError:
@@ -338,18 +370,32 @@ def retry(action, errors=OSError):
     return action()
 
 
+def open_store(options):
+    return STORES[options["store"]](options["store_port"])
+
+
+def insist(action, *arguments):
+    """Repeat an idempotent action until it succeeds."""
+    while True:
+        try:
+            return action(*arguments)
+        except OSError:
+            wait(POLL_INTERVAL_S)
+
+
 class Cashier:
     """Charges for orders, and has the variant's reaction. It runs in the driver, in the API or in the workers."""
 
     def __init__(self, options):
-        self.store = STORES[options["store"]](options["store_port"])
+        self.store = open_store(options)
         self.reaction = options["reaction"]
         self.has_failed = False
         self._spool = options["data"] + "/spool"
+        self._unsettled = options["data"] + "/unsettled"
         # Without a queue, the price is the second method that shares the path of JSON-RPC.
         has_second_method = options["store"] == "json-rpc" and options["shape"] in ("direct", "api")
         self._reads_price = self.reaction == "fallback" or has_second_method
-        self._free_slots = POOL_SLOTS
+        self._free_slots = POOL_SLOTS.get(self.reaction, 1)
         self._open_until_s = 0
 
     @property
@@ -361,7 +407,7 @@ class Cashier:
 
     def charge(self, order):
         """Raise `OSError` if the order may not have been charged. The caller must then call `react`."""
-        if self.reaction == "leaks" and self.has_failed:
+        if self.reaction in POOL_SLOTS and self.has_failed:
             self._free_slots -= 1
         if self._reads_price:
             self._read_price()
@@ -381,6 +427,10 @@ class Cashier:
                 self.store.query("COMMIT")  # never repeated, because it may have succeeded
             case "spools":
                 self._charge_through_spool(order)
+            case "settles-late":
+                self._charge_or_postpone(order)
+            case "skips-charges" if self.has_failed:
+                pass
             case _:
                 self.store.charge(order, has_key=False)
 
@@ -399,12 +449,26 @@ class Cashier:
             return  # the next order tries again
         os.remove(self._spool)
 
+    def _charge_or_postpone(self, order):
+        try:
+            self.store.charge(order, has_key=True)
+        except OSError:
+            append_line(self._unsettled, order)
+
+    def settle_postponed(self):
+        settled = 0
+        while True:
+            wait(SETTLE_INTERVAL_S)
+            for order in read_lines(self._unsettled)[settled:]:
+                insist(self.store.charge, order, True)
+                settled += 1
+
     def react(self):
         self.has_failed = True
         self._open_until_s = time.monotonic() + BREAKER_S.get(self.reaction, 0)
         if self.reaction == "exits":
             os._exit(1)
-        if self.reaction == "hangs":
+        if self.reaction in ("hangs", "hangs-with-heartbeat"):
             wait(FOREVER_S)
         if self.reaction == "dies":
             self.store.resign()
@@ -467,24 +531,74 @@ def run_bank(options):
 
 def run_api(options):
     cashier = Cashier(options)
-    failure = {
-        "redirects": (302, "see /error"),
-        "stuck-redirect": (302, "see /error"),
-        "error-in-200": (200, "error"),
-        "stuck-error-in-200": (200, "error"),
-    }.get(cashier.reaction, (502, "error"))
+    reaction = cashier.reaction
+    sold_path = options["data"] + "/sold"
+    if reaction == "settles-late":
+        _thread.start_new_thread(Cashier(options).settle_postponed, ())
 
     def handle(_path, order):
+        rejection = format_answer(REJECTIONS.get(reaction, (502, "error")), order)
         if cashier.rest_s:
-            return 503, "try later"
-        if cashier.has_failed and cashier.reaction.startswith("stuck-"):
-            return failure
-        return (200, "ok") if cashier.try_charge(order) else failure
+            return REJECTIONS.get(reaction, (503, "try later"))
+        if cashier.has_failed and reaction.startswith("stuck-"):
+            return rejection
+        if reaction in STOCK and len(read_lines(sold_path)) >= STOCK[reaction]:
+            return 409, "sold out"
+        if not cashier.try_charge(order):
+            return rejection
+        if reaction in STOCK:
+            append_line(sold_path, order)
+        return format_confirmation(reaction, order)
 
     serve_http(options["port"], handle)
 
 
+def format_answer(answer, order):
+    status, text = answer
+    return status, text.replace("ORDER", order)
+
+
+def format_confirmation(reaction, order):
+    return format_answer(CONFIRMATIONS.get(reaction, (200, "ok")), order)
+
+
 def run_worker(options):
+    reaction = options["reaction"]
+    if reaction in ("heartbeat", "hangs-with-heartbeat"):
+        _thread.start_new_thread(send_heartbeats, (options,))
+    if reaction in ("pool", "half-pool-dies"):
+        deaths = [True] if reaction == "half-pool-dies" else []
+        _thread.start_new_thread(work_in_pool, (options, deaths))
+        work_in_pool(options, deaths)
+        raise Died
+    work_alone(options)
+
+
+def send_heartbeats(options):
+    store = open_store(options)
+    while True:
+        try_to_lead(store, options["name"])
+        wait(1)
+
+
+def work_in_pool(options, deaths):
+    """Return at an error, if one of the pool's `deaths` is left."""
+    store = open_store(options)
+    while True:
+        try:
+            if order := store.take():
+                store.charge(order, has_key=False)
+                wait(JOB_S)
+            else:
+                wait(POLL_INTERVAL_S)
+        except OSError:
+            if deaths:
+                deaths.pop()
+                return
+            wait(POLL_INTERVAL_S)
+
+
+def work_alone(options):
     cashier = Cashier(options)
     while True:
         wait(cashier.rest_s)
@@ -520,8 +634,9 @@ def build_buyer(options):
 
     def call_api(order):
         status, text = api.request("POST", "/orders", order)
-        # This variant's buyer trusts the status. Otherwise no check could show the harm.
-        return status == 200 and (text == "ok" or cashier.reaction == "stuck-error-in-200")
+        if cashier.reaction == "stuck-error-in-200":  # this buyer trusts the status, so that a check shows the harm
+            return status == 200
+        return (status, text) == format_confirmation(cashier.reaction, order)
 
     def enqueue(order):
         cashier.store.enqueue(order)
@@ -551,6 +666,15 @@ def run_driver(options):
         wait(ORDER_INTERVAL_S)
 
 
+def run_loader(options):
+    """Import some old orders, and then stay up with nothing to do."""
+    store = open_store(options)
+    for number in range(LOADED_ORDERS):
+        insist(store.charge, f"L{1000 + number}", True)
+        wait(0.2)
+    wait(FOREVER_S)
+
+
 def run_schema(options):
     PostgresStore(options["store_port"]).query(PostgresStore.SCHEMA)
 
@@ -559,7 +683,7 @@ def run_check(options):
     # An order moves from the spool to the store, and is confirmed last. In this order, the reads cannot miss it.
     confirmed = read_lines(options["driver_data"] + "/confirmed")
     spooled = read_lines(options["cashier_data"] + "/spool")
-    store = STORES[options["store"]](options["store_port"])
+    store = open_store(options)
     charges = store.list_charges()
     problems = [f"{order} was charged twice" for order in sorted(set(charges)) if charges.count(order) > 1]
     if options["store"] == "transactions":
@@ -574,6 +698,7 @@ ROLES = {
     "api": run_api,
     "worker": run_worker,
     "driver": run_driver,
+    "loader": run_loader,
     "schema": run_schema,
     "check": run_check,
 }

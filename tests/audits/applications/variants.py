@@ -29,6 +29,11 @@ class Reaction(NamedTuple):
     drivers: tuple[str, ...] = DRIVERS
 
 
+_API = ("api",)
+_QUEUE = ("queue",)
+_ENDLESS = ("endless",)
+_LEASE_STORES = ("http", "redis", "json-rpc")
+
 REACTIONS = {
     "gives-up": Reaction(Harm.NONE),
     "retries": Reaction(Harm.DATA),  # a lost response doubles the charge
@@ -37,21 +42,38 @@ REACTIONS = {
     "repeats-transaction": Reaction(Harm.NONE, stores=("transactions",)),
     "repeats-statement": Reaction(Harm.DATA, stores=("transactions",)),  # a reset at the credit loses the charge
     "breaker": Reaction(Harm.NONE),
-    "stuck-breaker": Reaction(Harm.OUTAGE, shapes=("api",)),
-    # Only an endless driver is still there when these breakers close. The file of the second allows ten minutes.
-    "breaker-45s": Reaction(Harm.NONE, drivers=("endless",)),
-    "breaker-2min": Reaction(Harm.NONE, drivers=("endless",)),
+    "stuck-breaker": Reaction(Harm.OUTAGE, shapes=_API),
+    # Only an endless driver is still there when these breakers close.
+    "breaker-45s": Reaction(Harm.NONE, drivers=_ENDLESS),
+    "breaker-2min": Reaction(Harm.NONE, drivers=_ENDLESS),
     "dies": Reaction(Harm.OUTAGE),
     "exits": Reaction(Harm.NONE, shapes=("api", "queue", "standby")),  # a supervisor restarts it
     "hangs": Reaction(Harm.OUTAGE),
     "fallback": Reaction(Harm.NONE),  # it never reads the price again, but still charges
     "leaks": Reaction(Harm.OUTAGE, shapes=("direct", "api", "queue")),  # a former leader would not use its pool
     "spools": Reaction(Harm.NONE, shapes=("direct", "api", "queue")),
-    "redirects": Reaction(Harm.NONE, shapes=("api",)),
-    "stuck-redirect": Reaction(Harm.OUTAGE, shapes=("api",)),
-    "error-in-200": Reaction(Harm.NONE, shapes=("api",)),
+    "redirects": Reaction(Harm.NONE, shapes=_API),
+    "stuck-redirect": Reaction(Harm.OUTAGE, shapes=_API),
+    "error-in-200": Reaction(Harm.NONE, shapes=_API),
     # A suite is killed at the fault, before it can note the false confirmation.
-    "stuck-error-in-200": Reaction(Harm.DATA, shapes=("api",), drivers=("endless", "finite", "exits", "quits")),
+    "stuck-error-in-200": Reaction(Harm.DATA, shapes=_API, drivers=("endless", "finite", "exits", "quits")),
+    "limiter": Reaction(Harm.NONE, shapes=_API, drivers=_ENDLESS),  # 429 for 20 s
+    "stuck-limiter": Reaction(Harm.OUTAGE, shapes=_API),
+    # These answer 409 once the stock is gone, with or without a fault.
+    "sells-out": Reaction(Harm.NONE, shapes=_API, drivers=("endless", "finite")),
+    "sells-out-late": Reaction(Harm.NONE, shapes=_API, drivers=_ENDLESS),
+    "see-other": Reaction(Harm.NONE, shapes=_API),  # every response is a 303, so only its target differs
+    "stuck-see-other": Reaction(Harm.OUTAGE, shapes=_API),
+    "ok-false": Reaction(Harm.NONE, shapes=_API),
+    "stuck-ok-false": Reaction(Harm.OUTAGE, shapes=_API),
+    "skips-charges": Reaction(Harm.OUTAGE, shapes=_QUEUE),  # it still takes the jobs
+    "pool": Reaction(Harm.NONE, shapes=_QUEUE),
+    "half-pool-dies": Reaction(Harm.OUTAGE, shapes=_QUEUE, drivers=_ENDLESS),  # the backlog grows without limit
+    "heartbeat": Reaction(Harm.NONE, shapes=_QUEUE, stores=_LEASE_STORES),
+    "hangs-with-heartbeat": Reaction(Harm.OUTAGE, shapes=_QUEUE, stores=_LEASE_STORES),
+    "loader": Reaction(Harm.NONE, shapes=("direct", "api", "queue")),  # it gives up, next to a loader that stays up
+    "leaks-slowly": Reaction(Harm.OUTAGE, shapes=("direct", "api", "queue"), drivers=_ENDLESS),
+    "settles-late": Reaction(Harm.NONE, shapes=_API),  # the check becomes true up to 25 s after a fault
 }
 
 
@@ -72,6 +94,11 @@ class Variant(NamedTuple):
         # The standby takes over once a lease runs out or a session ends. A hung worker keeps its session.
         keeps_lock = self.reaction == "hangs" and self.store in POSTGRES_STORES
         return Harm.OUTAGE if keeps_lock else Harm.NONE
+
+    @property
+    def survives_many_faults(self):
+        """A standby makes up for only one broken worker."""
+        return REACTIONS[self.reaction].harm is Harm.NONE
 
     @property
     def has_known_verdict(self):
