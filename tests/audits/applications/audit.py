@@ -23,6 +23,7 @@ from tests.audits.applications.variants import Harm, Variant, choose_quick_varia
 LAUNCHER = Path(__file__).parents[3] / "faultline"
 FULL_COMMANDS = (Command.TABLE, Command.SCRIPT, Command.RANDOM)  # a table includes the trigger's cell
 _CELLS_SHOWN_MAX = 3
+_MONITOR_HARMS = {CHECK: Harm.DATA, "recovery": Harm.OUTAGE}
 _QUOTED_LINE = re.compile(r"add `(?P<line>\w+ = [^`]+)` to \[(?P<table>server\.\w+)\]")
 
 
@@ -66,13 +67,9 @@ class Judgement:
         if verdict == "unknown" and (self._list_cells("unknown") or self.report.get("unknowns")):
             return Outcome.UNDECIDED
         # Every variant works without faults, and none has both kinds of harm.
-        harms = {Harm.DATA if CHECK in checks else Harm.OUTAGE for checks in self._list_failed_checks()}
+        harms = {Harm.DATA if CHECK in cell["failed_checks"] else Harm.OUTAGE for cell in self._list_cells("fail")}
+        harms |= {_MONITOR_HARMS.get(violation["monitor"]) for violation in self.report.get("violations", ())}
         return Outcome.CAUGHT if has_failed and harms == {self.variant.harm} else Outcome.MISJUDGED
-
-    def _list_failed_checks(self):
-        """Return the names of the checks that each failing cell or seed has failed."""
-        of_seeds = [[violation["monitor"]] for violation in self.report.get("violations", ())]
-        return of_seeds + [cell["failed_checks"] for cell in self._list_cells("fail")]
 
     def _list_cells(self, *results):
         return [cell for cell in self.report.get("cells", ()) if cell["result"] in results]
@@ -133,6 +130,8 @@ def judge(variant, command, out, settings):
 def _run(variant, command, folder, settings):
     """If the finding about a correct variant quotes a line, add it as a user would, and run once more."""
     path = write_files(variant, folder, settings.time_to_recover_s)
+    if command.is_sim and variant.driver == "exits":  # only `app` restarts such a driver by default
+        add_line(path, "server.buyer", 'on_exit = "restart"')
     arguments = build_arguments(command, variant, path, settings.seeds)
     report = run_faultline(arguments, folder, settings.launcher)
     quote = _QUOTED_LINE.search(report["reason"])

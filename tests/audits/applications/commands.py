@@ -6,6 +6,7 @@ from typing import NamedTuple
 from tests.audits.applications.variants import POSTGRES_STORES
 
 RANDOM_SEEDS = "0..2"
+_TRIGGER_AT_S = 6  # after the ten orders without which a run is vacuous, and well before a finite driver ends
 _CASHIERS = {"direct": "buyer", "api": "api", "queue": "worker", "standby": "worker"}
 _COLUMNS = {"lose-request": "request lost", "lose-response": "response lost", "delay-response": "response late"}
 
@@ -16,9 +17,13 @@ class Command(StrEnum):
     SCRIPT = "script"  # `faultline sim --script`, with the trigger
     RANDOM = "random"  # `faultline sim`, with its default faults
 
+    @property
+    def is_sim(self):
+        return self in (Command.SCRIPT, Command.RANDOM)
+
     def suits(self, variant):
         """Whether the variant's harm says what this command's verdict must be."""
-        if self in (Command.TABLE, Command.CELL):
+        if not self.is_sim:
             return True
         if variant.driver == "suite":  # `sim` fails a suite whose assertion a fault breaks
             return False
@@ -65,4 +70,4 @@ def _format_script(trigger, variant):
     # Either worker may be the leader.
     caller = "all" if variant.shape == "standby" else trigger.caller
     length = " for 5s" if trigger.verb == "delay-response" else ""
-    return f'at 3 {trigger.verb} {caller}{length} after "{trigger.request}"\n'
+    return f'at {_TRIGGER_AT_S} {trigger.verb} {caller}{length} after "{trigger.request}"\n'

@@ -74,6 +74,7 @@ PLANTED = {
     "passes every seed": ({"verdict": "good"}, {Harm.DATA, Harm.OUTAGE}),
     "decides no seed": ({"verdict": "unknown", "unknowns": [{"seed": 0}]}, {Harm.NONE, Harm.DATA}),
     "blames the data in every seed": (build_sweep(CHECK), {Harm.NONE, Harm.OUTAGE}),
+    "blames a crash in every seed": (build_sweep("no crashes"), set(Harm)),
     "sees a recovery in no seed": (build_sweep("recovery"), {Harm.NONE, Harm.DATA}),
 }
 
