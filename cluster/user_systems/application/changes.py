@@ -224,11 +224,13 @@ class Comparison:
         return f"{symptom} ({otherwise}, it {usual})"
 
     def _advise_on_answers(self, habit: Habit, answers: Sequence[str], *, is_failing: bool) -> str:
+        longer = f"to see whether it recovers, let {habit.caller} work for longer"
         if is_failing and self._has_exited(habit):
-            return f"to see whether it recovers, let {habit.caller} work for longer"
+            return longer
         if is_failing and habit.shape:
             return f"if the application may do without it, {quote_optional(habit.target, [habit.shape])}"
-        return f"if that is correct, {quote_expected(self._find_target(habit, answers), answers)}"
+        line = quote_expected(self._find_target(habit, answers), answers)
+        return f"{longer}, or if that is correct, {line}" if self._has_exited(habit) else f"if that is correct, {line}"
 
     def _find_target(self, habit: Habit, answers: Sequence[str]) -> str:
         """Return the server that gives these answers."""

@@ -179,13 +179,19 @@ def presume_habits(
         if habit.shape:
             habits.append(replace(habit, is_steady=_may_be_dropped(activity, habit, faults, has_control=has_control)))
         elif habit.is_driver and habit.caller in finished:
-            if has_control and faults.has_begun and activity.has_ended_in_error:  # it may have given up
+            if has_control and faults.has_begun and _may_have_given_up(activity, faults):
                 habits.append(replace(habit, exits=True))
         elif _has_rhythm(activity.answers) or (has_control and faults.has_begun):
             has_polled = activity.answers.count > activity.successes.count
             is_endless = faults.has_begun and (habit.is_driver or has_polled)
             habits.append(replace(habit, is_steady=_has_rhythm(activity.successes), is_endless=is_endless))
     return Baseline(tuple(habits), is_presumed=True)
+
+
+def _may_have_given_up(driver: Activity, faults: FaultHistory) -> bool:
+    """Return whether its last request has failed, or has got an answer that it never got before the faults."""
+    last = max(driver.paces.values(), key=lambda pace: pace.last_us, default=None)
+    return driver.has_ended_in_error or (last is not None and faults.to_lab_us(last.first_us) >= faults.first_us)
 
 
 def _may_be_dropped(activity: Activity, habit: Habit, faults: FaultHistory, *, has_control: bool) -> bool:

@@ -15,9 +15,10 @@ from cluster.telemetry.specs import UserNodeOptions
 from cluster.text.phrases import join_words
 from cluster.user_systems.application.changes import Change, Comparison, Moment, Symptom
 from cluster.user_systems.application.declarations import Declarations
+from cluster.user_systems.application.evidence import SUCCESSES_MIN
 from cluster.user_systems.application.exits import ExitPolicy
 from cluster.user_systems.application.faults import AFTERMATH_US, FaultHistory
-from cluster.user_systems.application.habits import Key, Roles, count_successes, presume_habits
+from cluster.user_systems.application.habits import Key, Roles, count_driven, count_successes, presume_habits
 from cluster.user_systems.application.recovery import (
     WAIT_MAX_US,
     Doubt,
@@ -65,6 +66,7 @@ class RecoveryObservation:
         self._controlled: set[tuple[Key, Symptom, frozenset[str]]] = set()
         self._windows: list[Counter[Key]] = []
         self._window_start = self._began_us, count_successes(self._work)
+        self._early_tasks: dict[str, int] | None = None  # of each table, at the end of the first window
         self._changes: list[Change] = []
         self._unproven = Doubt()
         self._excuse = ""
@@ -97,15 +99,16 @@ class RecoveryObservation:
             self._work = self._runtime.read_work()
             recovery = self._assess()
             self._changes = self._compare()
-            is_only_slow = bool(self._changes) and self._changes[0].symptom is Symptom.SLOW  # until a window ends
+            is_overdue = any(map(self._is_overdue, self._changes))
             if self._learn_from_control():
-                troubled_us = troubled_us if is_only_slow else 0  # it may have been no trouble at all
+                troubled_us = 0 if is_overdue else troubled_us  # it may have been no trouble at all
                 continue
             if recovery.find_outage() or self._find_stopped():
                 break
             reason = recovery.explain_wait() or self._explain_wait()
-            if reason and not self._is_on_trial and not is_only_slow:
+            if reason and not self._is_on_trial and (is_overdue or recovery.explain_wait()):
                 troubled_us = self._now_us + POLL_US
+            reason = reason or self._explain_lack_of_work(troubled_us)
             if not reason and not self._is_on_trial:
                 break
             first_reason = first_reason or ("" if self._is_on_trial else reason)
@@ -144,9 +147,13 @@ class RecoveryObservation:
             successes = count_successes(self._work)
             self._windows.append(successes - earlier)
             self._window_start = now_us, successes
+            self._early_tasks = self._early_tasks or self._count_tasks()
         moment = Moment(self._work, now_us, self._began_us, self._exits.list_ended_tables(), self._windows)
         roles = Roles(self._servers, self._work)
         return Comparison(self._baseline, moment, roles, self._declarations, self._faults).list_changes()
+
+    def _count_tasks(self) -> dict[str, int]:
+        return {activity.caller: activity.tasks for activity in self._work.activities if not activity.shape}
 
     def _learn_from_control(self) -> bool:
         """Replace the habits by those of a control run, if the first change has lasted and none has seen it yet."""
@@ -174,6 +181,21 @@ class RecoveryObservation:
             if not change.is_final and remaining_us > 0:
                 return f"waiting up to {remaining_us / SECOND:.0f} s for {change.habit.describe()} to work as before"
         return ""
+
+    def _is_overdue(self, change: Change) -> bool:
+        """Most changes only await the next request of their kind, or the end of a window. That is no late recovery."""
+        is_timed = change.symptom not in (Symptom.SLOW, Symptom.FLAKY)
+        return is_timed and self._now_us > self._faults.to_lab_us(change.since_us) + change.habit.rest_us
+
+    def _explain_lack_of_work(self, troubled_us: Micros) -> str:
+        """After an early fault and a late recovery, the run would otherwise end with too little work to pass."""
+        if not self._options.observes_recovery or not troubled_us or self._changes:
+            return ""
+        drivers = Roles(self._servers, self._work).drivers
+        is_enough = not drivers or count_driven(count_successes(self._work), drivers) >= SUCCESSES_MIN
+        if is_enough or self._now_us >= troubled_us + WINDOW_US:
+            return ""
+        return f"waiting for {SUCCESSES_MIN} requests to succeed"
 
     def _find_stopped(self) -> str:
         """Name a program that stays down, although requests may need it. No wait can help then."""
@@ -226,7 +248,7 @@ class RecoveryObservation:
 
     def list_last_steps(self, *, is_violated: bool) -> Iterator[Wait]:
         """Test the workers that have not resumed, unless a check has failed. Then report whatever remains open."""
-        suspects = [change for change in self._changes if change.symptom in _WORKER_SYMPTOMS]
+        suspects = [change for change in self._changes if self._may_be_stuck(change)]
         if suspects and not is_violated and not self._excuse:
             test = RestartTest(self._servers, [change.habit.caller for change in suspects], self._runtime)
             self._exits.is_over = True
@@ -236,6 +258,16 @@ class RecoveryObservation:
                 return
             self._clear_finished(suspects, test)
         self._report_unrecovered()
+
+    def _may_be_stuck(self, change: Change) -> bool:
+        """A worker that hangs can still send heartbeats. It then drops its other requests, and does no more tasks."""
+        worker = change.habit.caller
+        if change.symptom is not Symptom.DROPPED:
+            return change.symptom in _WORKER_SYMPTOMS
+        if worker not in Roles(self._servers, self._work).workers or not change.habit.is_lasting:
+            return False
+        has_waited = len(self._windows) > 1 and self._now_us >= self._find_deadline_us(change)
+        return has_waited and (self._early_tasks or {}).get(worker) == self._count_tasks().get(worker)
 
     def _clear_finished(self, suspects: Sequence[Change], test: RestartTest) -> None:
         """Forget the changes of the workers that have turned out to have nothing left to do."""
@@ -264,6 +296,6 @@ class RecoveryObservation:
 def _is_stuck(change: Change, test: RestartTest) -> bool:
     """If the worker works to the end without faults, it cannot be a loader, and any work after its restart counts."""
     worker = change.habit.caller
-    if not change.habit.is_lasting:
+    if not change.habit.is_lasting or change.symptom is Symptom.DROPPED:
         return test.has_done_tasks(worker)
     return test.has_succeeded(worker) or (change.symptom is Symptom.SILENT_WORKER and test.has_been_answered(worker))
