@@ -24,7 +24,8 @@ OTHER_SHAPES: Final = "other requests"  # the shape of the kinds beyond `KINDS_M
 #     undecoded  Presumably the same, because any data has come back.
 #     routine    Only that the server is up: a health check, `PING`, `BEGIN`.
 #     handshake  Not even that the caller may use it: a step of a login, or the preparation of a statement.
-Purpose = Literal["real", "undecoded", "routine", "handshake"]
+# A "one-way" kind has no successes. It only says that its route carries undecoded data, which may get no response.
+Purpose = Literal["real", "undecoded", "routine", "handshake", "one-way"]
 
 
 class RequestKind(msgspec.Struct, kw_only=True):
@@ -139,7 +140,7 @@ class Work(msgspec.Struct, frozen=True, kw_only=True):
 
     def document(self) -> dict[str, object]:
         """Return the fields of a JSON report."""
-        kinds = [kind for kind in self.kinds if kind.purpose != "handshake"]
+        kinds = [kind for kind in self.kinds if kind.purpose not in ("handshake", "one-way")]
         return {"requests": msgspec.to_builtins(kinds), "struck": msgspec.to_builtins(list(self.strikes))}
 
     def merge(self, other: Work) -> Work:

@@ -370,7 +370,7 @@ class _Planner:
                 continue
             route = f"{kind.caller} to {kind.target}"
             is_unrecorded = kind.purpose == "real" and (kind.caller, kind.shape) not in recorded
-            if kind.purpose == "undecoded":
+            if kind.purpose in ("undecoded", "one-way"):
                 yield Gap(route, "the traffic is not PostgreSQL, Redis or HTTP/1, or it uses TLS")
             elif is_unrecorded and self._baseline.records.lacks_requests:
                 yield Gap(route, "the baseline sent too many requests to record every kind; slow the driver down")

@@ -184,6 +184,10 @@ class WorkTally:
             self._activities.count_answer(attempt.kind.counts, SUCCESS, "ok", now_us, now_us)
             self._activities.count_success(attempt.kind.counts, now_us)
 
+    def add_one_way_route(self, route: Route, now_us: Micros) -> None:
+        """Record that undecoded data has crossed a route. Without a response, that is no success."""
+        self.forget(self._begin(route, "one-way data", "one-way", "no", now_us))
+
     def lose(self, attempt: Attempt, now_us: Micros) -> None:
         """Count a request whose connection has broken."""
         if attempt.kind and self._end(attempt, now_us):
@@ -288,6 +292,9 @@ class WorkTally:
         """Return the drivers' successes so far, for display."""
         kinds = (kind.counts for kind in self._kinds.values() if kind.counts.is_from_driver)
         return sum(kind.succeeded for kind in select_telling(kinds))
+
+    def list_one_way_targets(self) -> set[str]:
+        return {kind.counts.target for kind in self._kinds.values() if kind.counts.purpose == "one-way"}
 
     def summarize(self, now_us: Micros) -> Work:
         kinds = list(self._kinds.values())
