@@ -102,6 +102,7 @@ class RequestReader:
         self._loss: RequestLoss = ""
         self._is_counted_as_undecoded = False
         self._is_counted_as_pushed = False
+        self._is_counted_as_one_way = False
         self._held: tuple[bytes, Sequence[RequestEvent]] | None = None
         self.must_reset = False
 
@@ -109,6 +110,8 @@ class RequestReader:
         """Return False if a fault discards `data`. The caller must then reset both ends."""
         self._has_sent_last = True
         requests = [self._shapes.add_number(event.request) for event in self._decoder.feed_client(data)]
+        if self._decoder.is_opaque and not requests:
+            self._count_one_way(now_us)
         point = self._count_point(requests)
         exchanges = []
         for request in requests:
@@ -162,6 +165,8 @@ class RequestReader:
 
     def read_received(self, data: bytes, now_us: Micros) -> bool:
         """Return False if a fault discards `data`. The caller must then reset both ends. Empty `data` is the end."""
+        if data and not self._decoder.knows_protocol:
+            self._count_one_way(now_us)
         events = self._decoder.feed_server(data)
         effect = Effect.NONE if self._loss else self._intercept(events)
         if effect is Effect.HOLD:
@@ -209,6 +214,11 @@ class RequestReader:
         if data and (self._tally.is_counting or self._route.source != ALL_CLIENTS):
             self._count_gaps()
 
+    def _count_one_way(self, now_us: Micros) -> None:
+        if self._tally.is_counting and not self._is_counted_as_one_way:
+            self._is_counted_as_one_way = True
+            self._tally.add_one_way_route(self._route, now_us)
+
     def _count_gaps(self) -> None:
         if self._decoder.is_opaque and not self._is_counted_as_undecoded:
             self._is_counted_as_undecoded = True
@@ -249,6 +259,8 @@ class RequestReader:
 
     def stop_sending(self, now_us: Micros) -> None:
         """Record that the caller has closed its socket, or only the sending half. A proxy cannot tell which."""
+        if self._decoder.has_unknown_data:
+            self._count_one_way(now_us)
         for exchange in self._pending.values():
             self._tally.abandon(exchange.attempt, now_us)
 

@@ -27,6 +27,15 @@ class ConnectionDecoder:
         return not self._readers
 
     @property
+    def knows_protocol(self) -> bool:
+        return self._server in self._readers
+
+    @property
+    def has_unknown_data(self) -> bool:
+        """Whether the client has sent data that does not yet show its protocol, such as a line without its end."""
+        return not self.knows_protocol and bool(self._client.buffer)
+
+    @property
     def has_pushed(self) -> bool:
         """Whether the server has sent a notification or a published message, which no event shows."""
         return self._reporter.has_pushed

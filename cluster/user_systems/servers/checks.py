@@ -62,8 +62,10 @@ class ApplicationChecks:
     def _warn_of_unused_servers(self) -> None:
         """A check of a database that the application has never reached passes all too easily."""
         sent = self._count_sent() - self._sent_before_work
+        # A collector of logs serves its callers without ever responding.
+        collectors = self._tally.list_one_way_targets()
         for server in self._spec.servers:
-            if server.proxied and not sent[server.node]:
+            if server.proxied and not sent[server.node] and server.group not in collectors:
                 text = f"{server.name} served no request during the work; check that programs connect to its proxy port"
                 self._outbox.report_problem("", f"unused {server.name}", text, ProblemKind.WARNING)
 

@@ -279,6 +279,22 @@ def test_undecoded_traffic_is_a_gap_unless_only_leaves_it_out():
 
 
 @pytest.mark.parametrize(
+    "data",
+    [
+        [b"<14>audit A101\n"],
+        [b"audit A101"],
+        [b"", b"price 7\n"],
+        [b"GET /feed HTTP/1.1\r\n\r\n", b"HTTP/1.1 101 Switching\r\n\r\n", b"\x81\x02hi"],
+    ],
+    ids=["line", "unfinished-line", "from-the-server", "websocket"],
+)
+def test_undecoded_data_is_a_gap_even_without_a_response(data):
+    traffic = trade(Traffic())
+    traffic.talk(*data, source=USER).close(2 * SECOND)
+    assert [gap.route for gap in traffic.plan().gaps] == ["user to db"]
+
+
+@pytest.mark.parametrize(
     "pattern", ["WORKER TO DB ... carts … Crash", "worker  to db: delete from carts … commit: crash"]
 )
 def test_only_ignores_case_and_spacing(pattern):

@@ -67,10 +67,11 @@ class Traffic:
         for index, chunk in enumerate(data):
             self._now_us += MS
             if not (reader.read_received if index % 2 else reader.read_sent)(chunk, self._now_us):
-                return
+                return reader
             if reader.must_reset:
                 reader.fail(self._now_us)
-                return
+                return reader
+        return reader
 
     def _inject(self, strike):
         self.struck.append((self._now_us, strike.exchange.request.text))
