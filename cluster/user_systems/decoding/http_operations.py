@@ -1,10 +1,11 @@
-"""Finds the operations in a request of JSON-RPC or GraphQL, which send all of them to one path.
+"""Finds the operations in a request of a protocol that sends all of them to one path.
 
     {"jsonrpc": "2.0", "method": "charge", "params": [7]}    charge
     {"query": "mutation Pay { charge(order: 7) }"}           Pay
     {"query": "{ order(id: 7) { total } }"}                  order
+    <methodCall><methodName>charge</methodName>              charge
 
-Only the start of a long body is kept, so a parser of JSON would reject it.
+Only the start of a long body is kept, so a parser of JSON or XML would reject it.
 """
 
 # allow-file(prose): parses GraphQL
@@ -30,6 +31,9 @@ _DEFINITION = re.compile(
 )
 _PARENTHESES = re.compile(r"\([^()]*\)")
 _FIRST_FIELD = re.compile(r"[^{]*+\{\s*+(?:\w++\s*+:\s*+|\.\.\.\s*+)?([A-Za-z_]\w*+)\s*+[\w({}@,.]")  # after its alias
+_XML_PROLOG = r"(?s)\ufeff?\s*+(?>(?:<\?.*?\?>|<!--.*?-->)\s*+)*+"
+_XML_RPC_CALL = re.compile(_XML_PROLOG + r"<methodCall\b[^>]*+>\s*+<methodName>([^<]*+)<")
+_XML_RPC_BATCH_CALL = re.compile(r"<name>methodName</name>\s*+<value>\s*+(?:<string>)?([^<]*+)<")
 
 
 def name_operations(query_string: bytes, body: bytes, content_type: bytes) -> str:
@@ -42,10 +46,22 @@ def name_operations(query_string: bytes, body: bytes, content_type: bytes) -> st
     if body.lstrip().startswith((b"{", b"[")) and _TELLING_FIELD.search(body):
         calls += _list_calls(body.decode(errors="replace"))
     names = set()
-    for name in map(_name_call, calls):
+    for name in [*map(_name_call, calls), *_list_xml_rpc_methods(body)]:
         if _NAME.fullmatch(name):
             names.add(remove_ids(name) if _NUMBERED.search(name) else name)
     return ", ".join(sorted(names)[:_OPERATIONS_MAX])
+
+
+def _list_xml_rpc_methods(body: bytes) -> list[str]:
+    if b"<methodCall" not in body:
+        return []
+    document = body.decode(errors="replace")
+    if not (call := _XML_RPC_CALL.match(document)):
+        return []
+    methods = [call[1].strip()]
+    if methods == ["system.multicall"]:
+        methods = _XML_RPC_BATCH_CALL.findall(document) or methods
+    return [method.strip() for method in methods]
 
 
 def _list_calls(document: str) -> Iterator[dict[str, str]]:

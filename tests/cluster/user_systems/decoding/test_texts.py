@@ -4,6 +4,7 @@
 import json
 import random
 import uuid
+import xmlrpc.client
 
 import pytest
 
@@ -79,6 +80,30 @@ def test_shape_has_the_operation_of_json_rpc_or_graphql(document, operation):
     request = decode_request(post("/api", json.dumps(document)))
     assert request.shape == (f"POST /api ({operation})" if operation else "POST /api")
     assert request.text.startswith(request.shape)
+
+
+XML = "Content-Type: text/xml\r\n"
+
+
+@pytest.mark.parametrize(
+    ("body", "shape"),
+    [
+        (xmlrpc.client.dumps((SECRET,), "bank.charge"), "POST /api (bank.charge)"),
+        (xmlrpc.client.dumps(("x" * 20_000,), "upload"), "POST /api (upload)"),
+        ("\ufeff<!-- a --><methodCall>\n <methodName> charge </methodName>", "POST /api (charge)"),
+        (
+            xmlrpc.client.dumps(([{"methodName": "quote"}, {"methodName": "charge"}],), "system.multicall"),
+            "POST /api (charge, quote)",
+        ),
+        (xmlrpc.client.dumps(({"methodName": SECRET},), "store"), "POST /api (store)"),
+        (xmlrpc.client.dumps((), "made_up"), "POST /api (***)"),
+        ("<log><methodCall><methodName>charge</methodName></methodCall></log>", "POST /api"),
+    ],
+    ids=["call", "long", "prolog", "batch", "argument", "secret", "nested"],
+)
+def test_shape_has_the_method_of_xml_rpc_and_the_text_has_no_values(body, shape):
+    request = decode_request(post("/api", body, XML), passwords=("made_up",))
+    assert (request.shape, request.text) == (shape, f"{shape} …")
 
 
 def test_graphql_operation_can_be_in_the_url_or_be_the_whole_body():
