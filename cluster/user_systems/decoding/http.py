@@ -1,4 +1,4 @@
-"""Decodes HTTP/1.0 and HTTP/1.1. Of the headers, it shows only the idempotency key and the path of a redirect."""
+"""Decodes HTTP/1.0 and HTTP/1.1. Of the headers, it shows only an operation, an idempotency key and a redirect."""
 
 import re
 import zlib
@@ -8,7 +8,7 @@ from typing import Final
 
 from cluster.server_file.passwords import MASK
 from cluster.user_systems.decoding.http_flags import describe_flags
-from cluster.user_systems.decoding.http_operations import name_operations
+from cluster.user_systems.decoding.http_operations import ACTION_HEADERS, name_operations
 from cluster.user_systems.decoding.model import Description, Outcome, Reporter, Request, add_operation, check_backlog
 from cluster.user_systems.decoding.stream import KEPT_BYTES_MAX, Reading, Stream
 from cluster.user_systems.decoding.values import format_value, is_secret_name, is_whole, remove_ids
@@ -20,6 +20,7 @@ _STATUS_LINE = re.compile(rb"HTTP/1\.[01] (\d{3})\b(.*)")
 _KEPT_HEADERS = (
     *(b"content-encoding", b"content-length", b"content-type", b"transfer-encoding"),
     *(b"idempotency-key", b"x-idempotency-key", b"location"),
+    *ACTION_HEADERS,
 )
 # In HTML, XML and multipart, secrets are not found.
 _SHOWN_TYPE = re.compile(rb"(?i)json|urlencoded|text/plain|msgpack|octet-stream|^$")
@@ -62,7 +63,7 @@ class HttpDecoder:
             return
         (method, target, headers), self._unreported = self._unreported, None
         url = _format_url(target)
-        operation = name_operations(target.partition(b"?")[2], body or b"", headers.get(b"content-type", b""))
+        operation = name_operations(target.partition(b"?")[2], body or b"", headers)
         words = [method.decode(), add_operation(url, operation), _format_body(body, headers, url)]
         words += (f"(idempotency key {format_value(key)})" for name, key in headers.items() if b"idempotency" in name)
         path = url.partition("?")[0]

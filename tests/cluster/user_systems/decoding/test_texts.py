@@ -106,6 +106,33 @@ def test_shape_has_the_method_of_xml_rpc_and_the_text_has_no_values(body, shape)
     assert (request.shape, request.text) == (shape, f"{shape} …")
 
 
+ENVELOPE = f"<?xml version='1.0'?><s:Envelope><s:Header/><s:Body>\n<b:pay n='1'>{SECRET}</b:pay></s:Body></s:Envelope>"
+
+
+@pytest.mark.parametrize(
+    ("header", "body", "operation"),
+    [
+        ("X-Amz-Target: DynamoDB_20120810.PutItem", "{}", "DynamoDB.PutItem"),
+        ("x-amz-target: com.amazonaws.v20131101.CloudTrail_20131101.ListTagsV2", "{}", "CloudTrail.ListTagsV2"),
+        ("X-Amz-Target: Bank.made_up", "{}", "Bank.***"),
+        ("X-Amz-Target: Bank.Call", '{"jsonrpc": "2.0", "method": "charge"}', "charge"),
+        (f'{XML}SOAPAction: "http://tempuri.org/IBank/Charge"', ENVELOPE, "IBank.Charge"),
+        (f'{XML}SOAPAction: "http://me:{SECRET}@bank/Charge?key={SECRET}"', ENVELOPE, "Charge"),
+        (f"{XML}SOAPAction: urn:bank#Charge", ENVELOPE, "bank.Charge"),
+        (f'{XML}SOAPAction: ""', ENVELOPE, "pay"),
+        ('Content-Type: application/soap+xml; action="urn:Charge"; charset=utf-8', ENVELOPE, "Charge"),
+        ("Accept: */*", "Action=SendMessage&Version=2012-11-05", "SendMessage"),
+        ("Accept: */*", "Action=alice&Version=2", ""),
+    ],
+    ids=range(11),
+)
+def test_shape_has_the_action_of_aws_or_soap(header, body, operation):
+    request = decode_request(post("/", body, f"{header}\r\n"), passwords=("made_up",))
+    assert request.shape == (f"POST / ({operation})" if operation else "POST /")
+    assert (request.coarse_shape or request.shape) == "POST /"
+    assert SECRET not in request.text
+
+
 def test_graphql_operation_can_be_in_the_url_or_be_the_whole_body():
     assert decode_request(b"GET /api?query=%7Borders%7Bid%7D%7D HTTP/1.1\r\n\r\n").shape == "GET /api (orders)"
     assert decode_request(b"GET /api?query=shoes HTTP/1.1\r\n\r\n").shape == "GET /api"
