@@ -16,8 +16,9 @@ A write to a database also gets a `model.Settlement`, with its fate. Call `take_
 and `predict_end` when the connection ends.
 
 Terms:
-- *Request*: a Redis command, an HTTP request, or a PostgreSQL query or execution of a prepared statement. A PostgreSQL
-  login or the preparation of a statement is a request only if it fails. Its three events then come with the error.
+- *Request*: a Redis command, an HTTP request, or a PostgreSQL query, function call or execution of a prepared
+  statement. A PostgreSQL login or the preparation of a statement is a request only if it fails. Its three events then
+  come with the error.
 - *Shape*: a request's text without its values, such as `SET lock:?`, `POST /orders/?/pay` or
   `UPDATE jobs SET done = ? WHERE id = ?`. A plain word in a key or path, as in `user:alice`, is part of the shape.
 - *Operation*: what a request asks of a path or a script that serves several purposes, such as a JSON-RPC method. It

@@ -11,6 +11,7 @@ from cluster.server_file.passwords import MASK
 from cluster.text.phrases import format_count
 from cluster.user_systems.decoding.model import LOGIN, Description, Outcome, Reporter, Settlement, check_backlog
 from cluster.user_systems.decoding.postgres_fates import PostgresFates, Progress
+from cluster.user_systems.decoding.postgres_functions import describe_function_call
 from cluster.user_systems.decoding.postgres_types import convert_to_text, decode_bytea
 from cluster.user_systems.decoding.sql import describe_statement
 from cluster.user_systems.decoding.sql_steps import NAME_BYTES_MAX, Step
@@ -22,7 +23,7 @@ _Columns = list[tuple[str, int]]  # each name and type
 _ENCRYPTION_REQUESTS = (80877103, 80877104)  # SSL and GSS
 _CANCEL_REQUEST = 80877102
 _CLIENT_MESSAGES, _SERVER_MESSAGES = b"BCDEFHPQSXcdfp", b"123ACDEGHIKNRSTVWZcdnstv"
-_OUTCOME_MESSAGES = b"CDEHIs"
+_OUTCOME_MESSAGES = b"CDEHIVs"
 _CONSTRAINT_VIOLATIONS = "23"  # a class of SQLSTATE codes
 _CONNECTION_EXCEPTIONS = b"08"  # another class
 _NAMES_MAX = 1024  # of statements, and of portals; pgx, with the largest cache of the usual drivers, prepares 512
@@ -159,7 +160,11 @@ class PostgresDecoder:
                 portal = self._portals.get(message.read_string()[:NAME_BYTES_MAX])
                 # SQL's DECLARE can also create a portal.
                 self._execute(portal or _Portal(*describe_statement("FETCH")), is_simple=False)
-            case b"S" | b"F":  # the server also ends a function call with ReadyForQuery
+            case b"F":
+                call = describe_function_call(message.read_int(4))
+                self._execute(_Portal(call, (Step(call.access),)), is_simple=True)
+                self._add_sync()
+            case b"S":
                 self._add_sync()
 
     def _add_sync(self) -> None:
@@ -284,6 +289,10 @@ class PostgresDecoder:
             execution.row_count += 1
             if kind == b"D" and not execution.row:
                 execution.row = _format_row(execution, message)
+        elif kind == b"V":  # a function's result, which is not shown
+            execution.row_count += 1
+            _record_success(execution, "OK")
+            self.fates.complete(execution, "OK", is_alone=True)
         elif kind in b"CEIs":
             if kind == b"E":
                 self._fail(execution, message)

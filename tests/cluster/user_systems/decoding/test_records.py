@@ -338,3 +338,32 @@ def test_old_repro_still_matches_a_corrected_shape():
         recorder.talk(*data)
         assert Pattern(pattern).matches_in_old_repro(recorder.writes[-1])
         assert not Pattern(pattern).matches(recorder.writes[-1])
+
+
+def call_function(oid):
+    return pg("F", struct.pack("!ih", oid, 0), pg_values(SECRET.encode()), bytes(2))
+
+
+RETURNED = pg("V", struct.pack("!i", len(SECRET)), SECRET.encode())
+
+
+@pytest.mark.parametrize(
+    ("oid", "response", "expected"),
+    [
+        (3457, RETURNED, ("FUNCTION lo_from_bytea …", "write", "OK …", "committed")),
+        (954, RETURNED, ("FUNCTION loread …", "read", "OK …", "")),
+        (16384, RETURNED, ("FUNCTION 16384 …", "call", "OK …", "committed")),
+        (964, pg_error("no such object"), ("FUNCTION lo_unlink …", "write", "ERROR: no such object", "rolled-back")),
+    ],
+    ids=["write", "read", "unknown", "error"],
+)
+def test_function_call_is_a_request(oid, response, expected):
+    [call] = Recorder().talk(STARTUP, READY, call_function(oid), response + READY)
+    assert (call.text, call.access, call.result, call.fate) == expected
+
+
+def test_function_call_shares_the_fate_of_its_transaction():
+    recorder = begin()
+    opening, call = recorder.talk(call_function(955), RETURNED + IN_BLOCK)
+    assert (call.transaction, call.fate) == (opening.id, "open")
+    assert commit(recorder)[1].fate == "committed"
