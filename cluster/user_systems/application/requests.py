@@ -40,11 +40,12 @@ class Exchange:
     id: int  # of its record, or 0
     point: Point = NO_POINT  # of its write
     is_discarded: bool = False
+    is_answered_early: bool = False  # before it was complete, so it can no longer be lost
     interception: Interception | None = None
     received_status: RequestEvent | None = None  # of an HTTP response whose body is still to come
 
 
-# Receives a write and its requests, before the server can respond to them.
+# Receives a write and its requests, before the caller can receive a response to them.
 WriteHandler = Callable[[Write, list[Exchange]], None]
 
 
@@ -109,13 +110,22 @@ class RequestReader:
     def read_sent(self, data: bytes, now_us: Micros) -> bool:
         """Return False if a fault discards `data`. The caller must then reset both ends."""
         self._has_sent_last = True
-        requests = [self._shapes.add_number(event.request) for event in self._decoder.feed_client(data)]
-        if self._decoder.is_opaque and not requests:
+        events = self._decoder.feed_client(data)
+        if self._decoder.is_opaque and not events:
             self._count_one_way(now_us)
+        if not self._begin_write(events, now_us):
+            return False
+        self._end_reading(data, now_us)
+        return True
+
+    def _begin_write(self, events: Sequence[RequestEvent], now_us: Micros, *, is_answered: bool = False) -> bool:
+        """Begin the requests of these "sent" events, and return False if a fault discards them."""
+        requests = [self._shapes.add_number(event.request) for event in events]
         point = self._count_point(requests)
         exchanges = []
         for request in requests:
             exchange = self._begin(request, now_us, point)
+            exchange.is_answered_early = is_answered
             if not request.is_routine:
                 exchanges.append(exchange)
         if exchanges:
@@ -124,7 +134,6 @@ class RequestReader:
         if any(each.is_discarded for each in exchanges):
             self._discard(requests, now_us)
             return False
-        self._end_reading(data, now_us)
         return True
 
     @property
@@ -167,7 +176,12 @@ class RequestReader:
         """Return False if a fault discards `data`. The caller must then reset both ends. Empty `data` is the end."""
         if data and not self._decoder.knows_protocol:
             self._count_one_way(now_us)
+        is_http = self._decoder.is_http  # this data can make it opaque
         events = self._decoder.feed_server(data)
+        if is_http and not self._loss:
+            # A server can respond as soon as it has a request's head. A fault must be able to strike that response.
+            self._begin_write([event for event in events if event.kind == "sent"], now_us, is_answered=True)
+            events = [event for event in events if event.kind != "sent"]
         effect = Effect.NONE if self._loss else self._intercept(events)
         if effect is Effect.HOLD:
             self._held = data, events
@@ -245,7 +259,7 @@ class RequestReader:
         return effect
 
     def _handle_response(self, event: RequestEvent, now_us: Micros) -> None:
-        if event.kind == "sent":  # the server has rejected a request before it was complete
+        if event.kind == "sent":  # a failed login or preparation, or an early response for which nobody waits
             self._begin(self._shapes.add_number(event.request), now_us)
             return
         exchange = self._pending[event.request.number]

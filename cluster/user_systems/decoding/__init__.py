@@ -8,7 +8,7 @@ Create one `connection.ConnectionDecoder` for each connection, and feed it both 
 
 Each `model.Request` has up to three `model.RequestEvent`s, in this order:
 
-    sent        The client has sent the whole request.
+    sent        The client has sent the whole request, or an HTTP server has responded to its head.
     responding  The response has begun, and HTTP has its status. Earlier data says nothing about the outcome.
     answered    The response has ended, and the event has its result.
 

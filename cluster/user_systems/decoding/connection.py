@@ -21,10 +21,15 @@ class ConnectionDecoder:
         self._client, self._server = Stream(), Stream()
         self._readers = {self._client: self._read_client()}
         self._database: PostgresDecoder | RedisDecoder | None = None
+        self._http: HttpDecoder | None = None
 
     @property
     def is_opaque(self) -> bool:
         return not self._readers
+
+    @property
+    def is_http(self) -> bool:
+        return self._http is not None
 
     @property
     def knows_protocol(self) -> bool:
@@ -58,6 +63,7 @@ class ConnectionDecoder:
         """Make the connection opaque."""
         self._readers.clear()
         self._database = None
+        self._http = None
         self._client.buffer.clear()
         self._server.buffer.clear()
 
@@ -88,7 +94,7 @@ class ConnectionDecoder:
         if first == b"\0":
             decoder = self._database = PostgresDecoder(self._reporter)
         elif REQUEST_LINE.match(line):
-            decoder = HttpDecoder(self._reporter)
+            decoder = self._http = HttpDecoder(self._reporter)
         elif first == b"*" or FIRST_INLINE_COMMAND.match(line):
             decoder = self._database = RedisDecoder(self._reporter)
         else:

@@ -96,7 +96,7 @@ class HttpDecoder:
                 yield from _read_headers(stream)
                 continue
             if not self._pending:
-                self._report_request(None)  # a server can reject a request without waiting for its body
+                self._report_request(None)  # a server can respond without waiting for its body
             request, method = self._pending.popleft()
             outcome = _classify_status(status)
             self._reporter.begin_response(request, status, outcome)

@@ -268,6 +268,13 @@ def test_kind_that_a_rate_limit_has_kept_from_the_records_is_a_gap():
     assert [gap.route for gap in build_plan(FILE, run, SECOND).gaps] == ["user to db"]
 
 
+def test_request_that_is_answered_before_its_body_gets_a_row():
+    traffic = Traffic()
+    head = b"POST /uploads HTTP/1.1\r\nContent-Length: 2\r\n\r\n"
+    traffic.talk(head, b"HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n", b"{}", source=USER)
+    assert [(row.name, row.count) for row in traffic.plan("user to db").rows] == [("POST /uploads", 1)]
+
+
 def test_undecoded_traffic_is_a_gap_unless_only_leaves_it_out():
     def run():
         traffic = trade(Traffic())

@@ -229,7 +229,7 @@ class RequestStriker:
         aim = self._aims.find(node, write, last.point) or self._choose(node, write, last, now_us)
         inject = partial(self._inject, endpoint)
         if aim and (strike := self._aims.prepare(aim, write, exchanges, inject)):
-            if aim.loses_request:
+            if aim.loses_request or last.is_answered_early:  # the latter is not found in its caller's turn
                 self._aims.strike(strike, inject)
             else:
                 self._pause = strike, inject
