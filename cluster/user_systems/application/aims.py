@@ -117,6 +117,8 @@ class Aims:
 
     def prepare(self, aim: Aim, write: Write, exchanges: list[Exchange], inject: Inject) -> Strike | None:
         """Arrange for `inject` to be called at the response. If the fault is due now, return it for `strike`."""
+        if aim.loses_request and exchanges[-1].is_answered_early:
+            return None
         self._matched.add(aim.id)
         strike = Strike(aim, write, _choose_exchange(aim.pattern, exchanges))
         if aim.loses_request or (aim.verb == "pause" and not aim.pattern.judges_response):

@@ -70,3 +70,24 @@ def test_record_has_the_facts_of_its_request_without_values_or_secrets(keeps_val
     reader.read_received(received, 2)
     [record] = log.take(3)[0].records
     assert (record.command, record.operation, record.http_status) == expected
+
+
+HEAD = b"POST /uploads HTTP/1.1\r\nContent-Length: 2\r\n\r\n"
+ACCEPTED = b"HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n"
+
+
+@pytest.mark.parametrize("verb", ["lose-response", "crash", "delay-response", "lose-connection", "pause"])
+def test_fault_can_strike_a_request_that_is_answered_before_its_body(verb):
+    stage = Stage()
+    stage.arm(verb, "POST /uploads")
+    stage.talk(HEAD, ACCEPTED)
+    assert stage.struck == ["POST /uploads …"]
+
+
+def test_request_that_is_already_answered_cannot_be_lost():
+    stage = Stage()
+    reader = stage.talk(HEAD)
+    stage.arm("lose-request", "POST /uploads")
+    assert reader.read_received(ACCEPTED, stage.now_us)
+    assert reader.read_sent(b"{}", stage.now_us)
+    assert stage.struck == []
