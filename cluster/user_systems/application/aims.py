@@ -108,6 +108,10 @@ class Aims:
                 return aim
         return None
 
+    def list_losses(self, node: NodeId) -> list[Aim]:
+        """Return the faults that wait to lose one of this node's requests."""
+        return [aim for aim in self.waiting if aim.loses_request and node in aim.targets]
+
     def _is_match(self, aim: Aim, write: Write, point: Point) -> bool:
         pattern = aim.pattern
         if pattern.point is None:

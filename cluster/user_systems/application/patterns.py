@@ -36,6 +36,7 @@ _COMMIT_WORD: Final = re.compile(r"(?i)\bcommit\b")
 _SQL_START: Final = re.compile(r"(?i)(?:select|insert|update|merge|with|begin|start|create|alter|\w+ from|set \S+) ")
 _DATA_SUFFIX: Final = re.compile(r"(?i)\s+returns\s+data$")
 _POINT_SUFFIX: Final = re.compile(r"\s@([0-9a-f]{8})/([0-9]{1,9})((?:![0-9a-f]{8})*)$")
+_OPERATION_START: Final = re.compile(r"\(|…|\.\.\.")
 _IGNORED: Final = re.compile(r"""[\s"']+""")
 _VALUES: Final = re.compile(r"(?:\$?\b\d+\b|%s|\?)(?:\s*,\s*(?:\$?\d+\b|%s|\?))*")  # a shape has one `?` for a list
 _WORD: Final = re.compile(r"[^\W\d]\w*")
@@ -141,6 +142,11 @@ class Pattern(NamedTuple):
             if "(" not in self.text and not _simplify(self.text).startswith(commands):
                 return False
         return self.matches_shapes(write.shapes) or self.matches_shapes(write.sent)
+
+    def may_match(self, unfinished: Write) -> bool:
+        """Return whether a request can match once it is complete. Its operation may be in the part yet to come."""
+        before_operation = _OPERATION_START.split(self.text)[0]
+        return Pattern(before_operation).matches(unfinished)
 
     def matches_shapes(self, shapes: Sequence[str]) -> bool:
         if _simplify(self.text) == "commit":

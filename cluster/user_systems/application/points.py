@@ -48,6 +48,10 @@ class PointCounter:
     def __init__(self) -> None:
         self._counts = Counter[str]()
 
+    def predict(self, key: str) -> Point:
+        """Return the next point with this key, without counting it."""
+        return Point(key, self._counts[key] + 1)
+
     def count(self, key: str, replies: str) -> Point:
         """Return the next point with this key, or `NO_POINT` if there are too many keys."""
         if key not in self._counts and len(self._counts) >= _KEYS_MAX:
