@@ -1,6 +1,10 @@
 """Follows an application's connections at their calling ends: counts each request's result, and records it.
 
 Routine requests, such as `PING`, are only counted. They are never recorded, and no fault is aimed at them.
+
+A server can act on the head of an HTTP request, so it must not receive that of a lost one. But only the whole request
+shows whether a `lose-request` strikes it. While such a fault waits, the parts of a request that it may strike are
+therefore *withheld* until the request is complete. If the caller waits for the server first, the head alone decides.
 """
 
 import itertools
@@ -8,9 +12,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from cluster.core.types import Micros
+from cluster.core.types import MS, Micros
 from cluster.telemetry.event_types.requests import RequestLoss, RequestsLogged
 from cluster.telemetry.event_types.traffic import ALL_CLIENTS
+from cluster.user_systems.application.aims import Aims
 from cluster.user_systems.application.interception import Effect, Interception
 from cluster.user_systems.application.kinds import Attempt, Route
 from cluster.user_systems.application.masked_shapes import ShapeNumbers
@@ -28,6 +33,9 @@ from cluster.user_systems.application.work import WorkTally
 from cluster.user_systems.decoding.connection import ConnectionDecoder
 from cluster.user_systems.decoding.model import Request, RequestEvent
 
+# A caller that pauses longer within a request may be waiting for an early response. Few timeouts are this short.
+WITHHOLDING_MAX_US: Final[Micros] = 250 * MS
+_WITHHELD_BYTES_MAX: Final = 512 * 1024  # bounds the memory, and is less than a simulated sender's window
 _TRANSACTION_SHAPES_MAX: Final = 200  # each write hashes them all, and only a migration or a bulk load has more
 
 
@@ -52,8 +60,17 @@ WriteHandler = Callable[[Write, list[Exchange]], None]
 class RequestLog:
     """Collects the records of all connections, if `is_recording`. `keeps_values` and `passwords` are the decoder's."""
 
-    def __init__(self, tally: WorkTally, *, is_recording: bool, keeps_values: bool, passwords: Sequence[str]) -> None:
+    def __init__(
+        self,
+        tally: WorkTally,
+        aims: Aims | None = None,
+        *,
+        is_recording: bool,
+        keeps_values: bool,
+        passwords: Sequence[str],
+    ) -> None:
         self.tally = tally
+        self.aims = aims or Aims(tally)
         self.queue = RecordQueue(is_recording=is_recording)
         self.points = PointCounter()
         self.shapes = ShapeNumbers()
@@ -81,6 +98,8 @@ class RequestReader:
 
     Attributes:
         must_reset: Whether the caller of `read_received` must deliver that data, and then reset both ends.
+        is_withholding: Whether the caller of `read_sent` must keep that data from the server for now. Once this is
+            false again, it must send what it has kept. After `WITHHOLDING_MAX_US`, it must call `stop_withholding`.
     """
 
     def __init__(
@@ -88,6 +107,7 @@ class RequestReader:
     ) -> None:
         self._queue = log.queue
         self._tally = log.tally
+        self._aims = log.aims
         self._points = log.points
         self._shapes = log.shapes
         self._decoder = decoder
@@ -105,7 +125,10 @@ class RequestReader:
         self._is_counted_as_pushed = False
         self._is_counted_as_one_way = False
         self._held: tuple[bytes, Sequence[RequestEvent]] | None = None
+        self._unfinished_bytes = 0  # withheld so far
+        self._released_number = -1  # of the latest request that is no longer withheld
         self.must_reset = False
+        self.is_withholding = False
 
     def read_sent(self, data: bytes, now_us: Micros) -> bool:
         """Return False if a fault discards `data`. The caller must then reset both ends."""
@@ -116,7 +139,34 @@ class RequestReader:
         if not self._begin_write(events, now_us):
             return False
         self._end_reading(data, now_us)
+        self.is_withholding = not events and self._may_lose_unfinished()  # a complete request must not wait
+        self._unfinished_bytes = self._unfinished_bytes + len(data) if self.is_withholding else 0
+        if self.is_withholding and (self._decoder.awaits_continue or self._unfinished_bytes > _WITHHELD_BYTES_MAX):
+            return self.stop_withholding(now_us)
         return True
+
+    def _may_lose_unfinished(self) -> bool:
+        losses = self._aims.list_losses(self._route.source)
+        request = self._decoder.describe_unfinished() if losses else None
+        if request is None or request.is_routine or request.number == self._released_number:
+            return False
+        write = Write.from_requests([request], self._last_write)
+        return any(aim.pattern.may_match(write) for aim in losses)
+
+    def stop_withholding(self, now_us: Micros) -> bool:
+        """Let the head of the withheld request decide. Return False if a fault discards it, as `read_sent` does."""
+        self.is_withholding = False
+        self._unfinished_bytes = 0
+        request = self._decoder.describe_unfinished()
+        if request is None:
+            return True
+        self._released_number = request.number
+        request = self._shapes.add_number(request)
+        point = self._points.predict(compute_key(*self._tally.name_tables(self._route), [request.shape]))
+        aim = self._aims.find(self._route.source, Write.from_requests([request], self._last_write), point)
+        if aim is None or not aim.loses_request:
+            return True
+        return self._begin_write(self._decoder.report_unfinished(), now_us)
 
     def _begin_write(self, events: Sequence[RequestEvent], now_us: Micros, *, is_answered: bool = False) -> bool:
         """Begin the requests of these "sent" events, and return False if a fault discards them."""

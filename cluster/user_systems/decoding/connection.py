@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from cluster.user_systems.decoding.http import REQUEST_LINE, HttpDecoder
-from cluster.user_systems.decoding.model import Reporter, RequestEvent, Settlement
+from cluster.user_systems.decoding.model import Reporter, Request, RequestEvent, Settlement
 from cluster.user_systems.decoding.postgres import PostgresDecoder
 from cluster.user_systems.decoding.redis import FIRST_INLINE_COMMAND, RedisDecoder
 from cluster.user_systems.decoding.stream import Reading, Stream
@@ -50,6 +50,23 @@ class ConnectionDecoder:
         """Whether the responses so far have left a transaction open."""
         return self._database is not None and self._database.fates.transaction.has_begun
 
+    @property
+    def awaits_continue(self) -> bool:
+        return self._http is not None and self._http.awaits_continue
+
+    def describe_unfinished(self) -> Request | None:
+        """Return the HTTP request of which the client has sent only a part. A database never acts on such a part."""
+        return self._http.describe_unfinished() if self._http else None
+
+    def report_unfinished(self) -> list[RequestEvent]:
+        """Report that request as sent. Its rest then has no event."""
+        try:
+            if self._http:
+                self._http.report_request()
+        except ValueError:
+            self.give_up()
+        return self._take_events()
+
     def take_settlements(self) -> list[Settlement]:
         """Return the fates that the latest `feed_server` has decided."""
         settlements, self._reporter.settlements = self._reporter.settlements, []
@@ -84,6 +101,9 @@ class ConnectionDecoder:
             next(self._readers[stream])  # the server has no reader if it sends first, as MySQL does
         except StopIteration, ValueError, LookupError:
             self.give_up()
+        return self._take_events()
+
+    def _take_events(self) -> list[RequestEvent]:
         events, self._reporter.events = self._reporter.events, []
         return events
 

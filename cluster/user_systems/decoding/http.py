@@ -4,7 +4,7 @@ import re
 import zlib
 from collections import deque
 from itertools import pairwise
-from typing import Final
+from typing import Final, NamedTuple
 
 from cluster.server_file.passwords import MASK
 from cluster.user_systems.decoding.http_flags import describe_flags
@@ -19,7 +19,7 @@ _ORIGIN = re.compile(rb"^(?:\w+:)?//[^/?#]*")  # its port differs between runs, 
 _STATUS_LINE = re.compile(rb"HTTP/1\.[01] (\d{3})\b(.*)")
 _KEPT_HEADERS = (
     *(b"content-encoding", b"content-length", b"content-type", b"transfer-encoding"),
-    *(b"idempotency-key", b"x-idempotency-key", b"location"),
+    *(b"idempotency-key", b"x-idempotency-key", b"location", b"expect"),
     *ACTION_HEADERS,
 )
 # In HTML, XML and multipart, secrets are not found.
@@ -42,11 +42,17 @@ _LOGIN_PATH = re.compile(r"(?i)log-?in|sign-?in|session")
 _Headers = dict[bytes, bytes]
 
 
+class _Head(NamedTuple):
+    method: bytes
+    target: bytes
+    headers: _Headers  # so far
+
+
 class HttpDecoder:
     def __init__(self, reporter: Reporter) -> None:
         self._reporter = reporter
         self._pending = deque[tuple[Request, bytes]]()  # with the method
-        self._unreported: tuple[bytes, bytes, _Headers] | None = None  # a request whose body is being sent
+        self._unreported: _Head | None = None  # of the request that is being sent
 
     def read_client(self, stream: Stream) -> Reading[None]:
         while True:
@@ -54,14 +60,30 @@ class HttpDecoder:
                 continue  # some clients end a body with an extra line
             if not (start := REQUEST_LINE.match(line)):
                 return
-            headers = yield from _read_headers(stream)
-            self._unreported = start[1], start[2], headers
-            self._report_request((yield from _read_body(stream, headers)) or b"")
+            self._unreported = _Head(start[1], start[2], {})
+            headers = yield from _read_headers(stream, self._unreported.headers)
+            self.report_request((yield from _read_body(stream, headers)) or b"")
 
-    def _report_request(self, body: bytes | None) -> None:
+    @property
+    def awaits_continue(self) -> bool:
+        """Whether the client sends the rest of its request only once the server has asked for it."""
+        return self._unreported is not None and b"expect" in self._unreported.headers
+
+    def describe_unfinished(self) -> Request | None:
+        """Return the request that is being sent, as `report_request` would report it now."""
+        return self._build_request(self._unreported, None) if self._unreported else None
+
+    def report_request(self, body: bytes | None = None) -> None:
+        """Report the request that is being sent, if any. `body` is None if it is not complete."""
         if self._unreported is None:
             return
-        (method, target, headers), self._unreported = self._unreported, None
+        head, self._unreported = self._unreported, None
+        check_backlog(self._pending)
+        request = self._reporter.report(self._build_request(head, body))
+        self._pending.append((request, head.method))
+
+    def _build_request(self, head: _Head, body: bytes | None) -> Request:
+        method, target, headers = head
         url = _format_url(target)
         operation = name_operations(target.partition(b"?")[2], body or b"", headers)
         words = [method.decode(), add_operation(url, operation), _format_body(body, headers, url)]
@@ -69,7 +91,6 @@ class HttpDecoder:
         path = url.partition("?")[0]
         subject = remove_ids(path)
         shape = f"{words[0]} {subject}"
-        check_backlog(self._pending)
         text = " ".join(filter(None, words))
         is_routine = bool(_HEALTH_CHECK.fullmatch(shape))
         may_be_long_poll = method == b"GET" and not is_routine
@@ -84,23 +105,26 @@ class HttpDecoder:
             operation=operation,
             is_housekeeping=operation in _HEALTH_OPERATIONS,
         )
-        request = self._reporter.report_request(
-            description, is_routine=is_routine, blocks="maybe" if may_be_long_poll else "no", is_to_database=False
+        return self._reporter.build_request(
+            description,
+            is_routine=is_routine,
+            is_framing=False,
+            blocks="maybe" if may_be_long_poll else "no",
+            is_to_database=False,
         )
-        self._pending.append((request, method))
 
     def read_server(self, stream: Stream) -> Reading[None]:
         while start := _STATUS_LINE.match((yield from stream.read_line())):
             status = int(start[1])
             if status < 200 and status != 101:  # an interim response, such as 100 Continue
-                yield from _read_headers(stream)
+                yield from _read_headers(stream, {})
                 continue
             if not self._pending:
-                self._report_request(None)  # a server can respond without waiting for its body
+                self.report_request()  # a server can respond without waiting for its body
             request, method = self._pending.popleft()
             outcome = _classify_status(status)
             self._reporter.begin_response(request, status, outcome)
-            headers = yield from _read_headers(stream)
+            headers = yield from _read_headers(stream, {})
             is_tunnel = status == 101 or (method == b"CONNECT" and status < 300)
             has_body = not (is_tunnel or method == b"HEAD" or status in (204, 304))
             body = (yield from _read_body(stream, headers)) if has_body else b""
@@ -140,8 +164,8 @@ def _is_empty(body: bytes, headers: _Headers) -> bool:
     return body.strip() in _EMPTY_BODIES
 
 
-def _read_headers(stream: Stream) -> Reading[_Headers]:
-    headers = {}
+def _read_headers(stream: Stream, headers: _Headers) -> Reading[_Headers]:
+    """Add each header to `headers` as it arrives, and return them all."""
     while line := (yield from stream.read_line()):
         name, _, value = line.partition(b":")
         if name.lower() in _KEPT_HEADERS:
@@ -155,7 +179,7 @@ def _read_body(stream: Stream, headers: _Headers) -> Reading[bytes | None]:
         body = b""
         while size := int((yield from stream.read_line()).partition(b";")[0], 16):
             body += (yield from stream.read_terminated(size))[: KEPT_BYTES_MAX - len(body)]
-        yield from _read_headers(stream)  # the trailers
+        yield from _read_headers(stream, {})  # the trailers
         return body
     if b"content-length" in headers:
         return (yield from stream.read(int(headers[b"content-length"])))

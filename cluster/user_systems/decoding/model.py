@@ -129,8 +129,17 @@ class Reporter:
         is_routine: bool = False,
         is_framing: bool = False,
         blocks: Blocking = "no",
-        is_to_database: bool = True,
     ) -> Request:
+        """Report a request to a database."""
+        request = self.build_request(
+            description, is_routine=is_routine, is_framing=is_framing, blocks=blocks, is_to_database=True
+        )
+        return self.report(request)
+
+    def build_request(
+        self, description: Description, *, is_routine: bool, is_framing: bool, blocks: Blocking, is_to_database: bool
+    ) -> Request:
+        """Return the next request, without reporting it."""
         shape = self._clean(description.shape)
         text = shape
         item = ""
@@ -158,6 +167,9 @@ class Reporter:
         if MASK in shape:
             coarse_shape = description.coarse_shape or description.shape
             request = replace(request, unmasked_shape=description.shape, unmasked_coarse_shape=coarse_shape)
+        return request
+
+    def report(self, request: Request) -> Request:
         self._sent_count += 1
         self.events.append(RequestEvent("sent", request))
         return request

@@ -5,6 +5,7 @@ the connection's responses until the supervisor has confirmed the signal. For a 
 the supervisor ends that fault.
 """
 
+import asyncio
 from collections import Counter, deque
 from collections.abc import Callable, Container, Sequence
 from functools import partial
@@ -21,7 +22,7 @@ from cluster.telemetry.reducers.bounded import keep_newest
 from cluster.user_systems.application.aims import Aim, Aims, Strike
 from cluster.user_systems.application.kinds import Route
 from cluster.user_systems.application.patterns import Pattern, Write
-from cluster.user_systems.application.requests import Exchange, RequestLog
+from cluster.user_systems.application.requests import WITHHOLDING_MAX_US, Exchange, RequestLog
 from cluster.user_systems.application.work import WorkTally
 from cluster.user_systems.protocol import control
 from cluster.user_systems.proxy.relay import RelayEnd
@@ -52,12 +53,12 @@ class RequestTap:
         passwords: Sequence[str],
         suites: Container[NodeId] = (),
     ) -> None:
-        self.log = RequestLog(tally, is_recording=True, keeps_values=keeps_values, passwords=passwords)
+        self._aims = Aims(tally)
+        self.log = RequestLog(tally, self._aims, is_recording=True, keeps_values=keeps_values, passwords=passwords)
         self.logs_clients = False
         self.silenced: Container[NodeId] = ()
         self._suites = suites
         self._send = send
-        self._aims = Aims(tally)
         self._held: dict[int, DecodedConnection] = {}  # by the ID of the `ArmFault`
         self._newest_id = 0
         self._admitted: dict[int, None] = {}  # the IDs of the reported requests, whose outcomes must follow
@@ -148,6 +149,8 @@ class DecodedConnection(ServerConnection):
         self._holds = 0
         self._withheld = deque[Callable[[], None]]()  # what the caller must not notice before it has its signal
         self._unread = b""  # what has arrived behind a delayed response
+        self._unsent = bytearray()  # the start of a request that a fault may yet lose
+        self._unsent_timer: asyncio.TimerHandle | None = None
         self._on_caller_left: Callable[[], None] = lambda: None
         self._delayed_us: Micros = 0
 
@@ -184,10 +187,34 @@ class DecodedConnection(ServerConnection):
         return super().should_read(end) and not (self._withheld and end is self.target_end)
 
     def on_data(self, end: RelayEnd, data: bytes) -> None:
-        if end is self.target_end or self._admit(data):
+        if end is self.target_end:
             super().on_data(end, data)
+        elif not self._admit(data):
+            self.reset()
+        elif self._reader.is_withholding:
+            self._withhold(data)
+        else:
+            super().on_data(end, self._take_unsent() + data)
+
+    def _withhold(self, data: bytes) -> None:
+        if not self._unsent:
+            loop = asyncio.get_running_loop()
+            self._unsent_timer = loop.call_later(WITHHOLDING_MAX_US / SECOND, self._stop_withholding)
+        self._unsent += data
+
+    def _stop_withholding(self) -> None:
+        if self._reader.stop_withholding(self.now_us()):
+            super().on_data(self.caller_end, self._take_unsent())
         else:
             self.reset()
+
+    def _take_unsent(self) -> bytes:
+        if self._unsent_timer is not None:
+            self._unsent_timer.cancel()
+            self._unsent_timer = None
+        data = bytes(self._unsent)
+        self._unsent.clear()
+        return data
 
     def _admit(self, data: bytes) -> bool:
         """Decode what the caller has sent, and return whether the server may receive it."""
@@ -197,12 +224,15 @@ class DecodedConnection(ServerConnection):
 
     def on_eof(self, end: RelayEnd) -> bool:
         if end is self.caller_end:
+            if self._unsent:
+                super().on_data(end, self._take_unsent())
             self._reader.stop_sending(self.now_us())
             if self._reader.is_holding and self.now_us() - self._delayed_us >= _HALF_CLOSE_US:
                 self._on_caller_left()
         return super().on_eof(end)
 
     def on_lost(self, end: RelayEnd) -> None:
+        self._take_unsent()
         if end is self.caller_end and self._reader.is_holding:
             self._on_caller_left()
         super().on_lost(end)
@@ -236,6 +266,7 @@ class DecodedConnection(ServerConnection):
         super().propagate_close(end)
 
     def reset(self) -> None:
+        self._take_unsent()
         self._reader.fail(self.now_us())
         super().reset()
 

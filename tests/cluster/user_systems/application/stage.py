@@ -35,8 +35,8 @@ class Stage:
         self.now_us = SECOND
         self.tally = WorkTally(servers)
         self.tally.is_counting = True
-        self.log = RequestLog(self.tally, is_recording=False, keeps_values=True, passwords=())
         self.aims = Aims(self.tally, is_old_repro=is_old_repro)
+        self.log = RequestLog(self.tally, self.aims, is_recording=False, keeps_values=True, passwords=())
         self.faults = FaultHistory()
         options = {"has_refined_recovery": True, "observes_recovery": True, **options}
         options = UserNodeOptions(command=(), init_timeout_us=30 * SECOND, **options)
@@ -53,7 +53,7 @@ class Stage:
 
     def connect(self, source=USER, target=API):
         def handle_write(write, exchanges):
-            aim = self.aims.find(source, write)
+            aim = self.aims.find(source, write, exchanges[-1].point)
             if aim and (strike := self.aims.prepare(aim, write, exchanges, self._inject)):
                 self.aims.strike(strike, self._inject)
             self.aims.record(source, write, self.now_us)

@@ -5,6 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.user_systems.application.kinds import Route
+from cluster.user_systems.application.points import compute_key
 from cluster.user_systems.application.requests import RequestLog
 from cluster.user_systems.application.work import WorkTally
 from tests.cluster.user_systems.application.stage import Stage
@@ -91,3 +92,62 @@ def test_request_that_is_already_answered_cannot_be_lost():
     assert reader.read_received(ACCEPTED, stage.now_us)
     assert reader.read_sent(b"{}", stage.now_us)
     assert stage.struck == []
+
+
+def send_in_parts(stage, *parts):
+    """Return the reader, and what becomes of each part."""
+    reader = stage.connect()
+    fates = []
+    for part in parts:
+        if not reader.read_sent(part, stage.now_us):
+            fates.append("lost")
+        else:
+            fates.append("withheld" if reader.is_withholding else "sent")
+    return reader, fates
+
+
+def call_in_parts(method):
+    return post("/rpc", f'{{"jsonrpc": "2.0", "method": "{method}"}}').partition(b"\r\n\r\n")
+
+
+EXPECTING = HEAD.replace(b"\r\n\r\n", b"\r\nExpect: 100-continue\r\n\r\n")
+
+
+@pytest.mark.parametrize(
+    ("verb", "after", "parts", "fates"),
+    [
+        ("lose-request", "POST /uploads", [HEAD, b"{", b"}"], ["withheld", "withheld", "lost"]),
+        ("lose-request", "POST /uploads", [EXPECTING], ["lost"]),
+        ("lose-request", "POST /uploads", [b"POST /uploads HTTP/1.1\r\n", b"\r\n"], ["withheld", "lost"]),
+        ("lose-request", "POST /uploads", [HEAD.replace(b"2", b"9999999"), bytes(600_000)], ["withheld", "lost"]),
+        ("lose-request", "(charge)", call_in_parts("charge"), ["withheld", "withheld", "lost"]),
+        ("lose-request", "(charge)", call_in_parts("quote"), ["withheld", "withheld", "sent"]),
+        ("lose-request", "(charge)", [EXPECTING, b"{", b"}"], ["sent", "sent", "sent"]),
+        ("lose-request", "POST /orders", [HEAD, b"{}"], ["sent", "sent"]),
+        ("lose-response", "POST /uploads", [HEAD, b"{}"], ["sent", "sent"]),
+    ],
+    ids=[
+        "body",
+        "expect",
+        "headers",
+        "large",
+        "operation",
+        "other-operation",
+        "other-expect",
+        "other-path",
+        "response",
+    ],
+)
+def test_no_part_of_a_lost_request_is_sent(verb, after, parts, fates):
+    stage = Stage()
+    stage.arm(verb, after)
+    assert send_in_parts(stage, *parts)[1] == fates
+
+
+def test_head_decides_if_the_caller_waits_for_an_early_response():
+    stage = Stage()
+    key = compute_key("user", "api", ["POST /uploads"])
+    stage.arm("lose-request", f"POST /uploads @{key}/1")
+    reader, _ = send_in_parts(stage, HEAD)
+    assert not reader.stop_withholding(stage.now_us)
+    assert stage.struck == ["POST /uploads …"]

@@ -1,9 +1,13 @@
 """Which of an application's requests are reported in real time."""
 
+import pytest
+
 from cluster.telemetry.event_types.traffic import ALL_CLIENTS
 from cluster.user_systems.application.kinds import Route
 from cluster.user_systems.application.work import WorkTally
+from cluster.user_systems.protocol import control
 from cluster.user_systems.proxy import request_tap
+from tests.cluster.user_systems.proxy.network import receive, running_network, send
 
 
 def open_tap(monkeypatch):
@@ -45,3 +49,23 @@ def test_later_fate_and_undecoded_connection_are_reported(monkeypatch):
         tap.report()
     assert [record.fate for each in reports for record in each.event.records if record.fate] == ["open", "committed"]
     assert reports[-1].event.undecoded == 1
+
+
+HEAD = b"POST /ship HTTP/1.1\r\nContent-Length: 2\r\n\r\n"
+
+
+@pytest.mark.exhaustive
+@pytest.mark.processes
+@pytest.mark.parametrize(("pattern", "is_lost"), [("POST /ship", True), ("POST /ship (charge)", False)])
+async def test_server_receives_the_head_of_a_request_only_if_that_is_not_lost(monkeypatch, pattern, is_lost):
+    tap, _ = open_tap(monkeypatch)
+    tap.handle_control(control.ArmFault(1, ("n1",), pattern, "lose-request"))
+    async with running_network(tap=tap) as network:
+        caller = await network.dial("n1")
+        target = await network.accept()
+        await send(caller, HEAD)
+        if is_lost:
+            with pytest.raises(ConnectionResetError):
+                await receive(target)
+        else:
+            assert await receive(target, len(HEAD)) == HEAD

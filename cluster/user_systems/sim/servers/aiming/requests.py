@@ -141,6 +141,7 @@ class RequestStriker:
         self._chosen: list[ScriptLine] = []
         self.log = RequestLog(
             engine.tally,
+            aims,
             is_recording=report is not None,
             keeps_values=file.keeps_request_values,
             passwords=_list_request_secrets(file, setup),

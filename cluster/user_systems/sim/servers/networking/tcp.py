@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
 from cluster.faults.plan import LinkFault
-from cluster.user_systems.application.requests import RequestReader
+from cluster.user_systems.application.requests import WITHHOLDING_MAX_US, RequestReader
 from cluster.user_systems.proxy.links import Link
 from cluster.user_systems.sim.servers.networking.wires import SEGMENT_BYTES, Wires
 from cluster.user_systems.sim.setup import HOP_US
@@ -83,6 +83,7 @@ class Endpoint:
         self._segments: deque[_Segment] = deque()
         self._is_held = False
         self._late: list[_Segment] = []  # a response that `reader` holds, and what has arrived after it
+        self._unsent: list[bytes] = []  # the writes that `reader` withholds
         self._has_ended = False
         self.window_bytes = WINDOW_BYTES
         self._heard_us = self._clock.lab_us
@@ -122,6 +123,28 @@ class Endpoint:
         if self.reader and not self.reader.read_sent(data, self._clock.lab_us):
             self._reset_both_ends()
             return
+        self._unsent.append(data)
+        if not (self.reader and self.reader.is_withholding):
+            self._send_unsent()
+        elif len(self._unsent) == 1:
+            self._wires.loop.schedule(self._clock.lab_us + WITHHOLDING_MAX_US, self._stop_withholding, self._unsent)
+
+    def _stop_withholding(self, writes: list[bytes]) -> None:
+        assert self.reader is not None
+        if writes is not self._unsent or self.receiver is None:  # they have been sent, or never will be
+            return
+        if self.reader.stop_withholding(self._clock.lab_us):
+            self._send_unsent()
+        else:
+            self._reset_both_ends()
+
+    def _send_unsent(self) -> None:
+        writes, self._unsent = self._unsent, []
+        for data in writes:
+            if self.receiver is not None:  # an earlier one can have been truncated
+                self._send_data(data)
+
+    def _send_data(self, data: bytes) -> None:
         self._link.count_read(len(data))
         self.window_bytes -= len(data)
         for fault in self._link.truncations:
@@ -140,6 +163,7 @@ class Endpoint:
 
     def end(self) -> None:
         """Close the sending half."""
+        self._send_unsent()
         if self.receiver is not None and not self._has_ended:
             self._has_ended = True
             self._send(b"end")

@@ -288,3 +288,29 @@ def test_server_that_the_application_never_reaches_gets_a_warning(run):
     outcome = run(describe_shop(idle + check_table("true", "true")))
     [warning] = outcome.warnings.values()
     assert "db served no request" in warning
+
+
+@pytest.mark.parametrize("gap_s", [0.02, 5])
+def test_server_receives_no_part_of_a_lost_request(run, gap_s):
+    sink = (
+        "listener = socket.create_server(('127.0.0.1', {http})); listener.listen()\n"
+        "while True:\n"
+        "    connection = listener.accept()[0]\n"
+        "    try: open('{data}/received', 'ab').write(connection.recv(99))\n"
+        "    except OSError: pass"
+    )
+    sender = (
+        "time.sleep(0.5); connection = socket.create_connection(('127.0.0.1', {sink.http.proxy}))\n"
+        "connection.sendall(b'POST /ship HTTP/1.1' + bytes([10]) + b'Content-Length: 1' + bytes([10, 10]))\n"
+        f"time.sleep({gap_s})\n"
+        "try: connection.sendall(b'!')\n"
+        "except OSError: pass\n"
+        "time.sleep(1e6)"
+    )
+    tables = [
+        python_table("server.sink", f"import socket\n{sink}", "ports = ['http']\nproxied = ['http']"),
+        python_table("server.sender", f"import socket\n{sender}", "depends_on = ['sink']"),
+        check_table("nothing", "test ! -s {sink.data}/received", "within = '0s'"),
+    ]
+    outcome = run(describe_shop("".join(tables)), 'at 0 lose-request sender after "POST /ship"')
+    assert (outcome.verdict, outcome.findings) == ("pass", ())
