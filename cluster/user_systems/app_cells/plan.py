@@ -14,7 +14,7 @@ from cluster.text.phrases import format_ordinal
 from cluster.user_systems.app_cells.labels import name_rows, name_statement
 from cluster.user_systems.app_cells.runs import Fault, Run
 from cluster.user_systems.app_cells.units import Unit, list_units
-from cluster.user_systems.application.declarations import Declarations
+from cluster.user_systems.application.declarations import Declarations, quote_optional
 from cluster.user_systems.application.patterns import Pattern, Write
 from cluster.user_systems.application.points import Point
 
@@ -118,7 +118,7 @@ class Cell(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Gap(msgspec.Struct, frozen=True):
-    """Traffic of the baseline at which no fault can be aimed."""
+    """Traffic of the baseline at which no fault can be aimed, or traffic that it should have had."""
 
     route: str
     reason: str
@@ -358,7 +358,21 @@ class _Planner:
         return min(near_us, key=lambda time_us: abs(time_us - at_us), default=at_us) - self._baseline.began_us
 
     def list_gaps(self) -> list[Gap]:
-        return list(dict.fromkeys([*self._list_unseen_traffic(), *self._list_units_without_row()]))
+        gaps = [*self._list_unseen_traffic(), *self._list_units_without_row(), *self._list_unused_servers()]
+        return list(dict.fromkeys(gaps))
+
+    def _list_unused_servers(self) -> Iterator[Gap]:
+        """A form that rejects every request with the status 200 never reaches its database, whose checks then pass."""
+        used = set()
+        for kind in self._counted_kinds:
+            if kind.is_work or kind.purpose == "one-way":
+                used |= {kind.caller, kind.target}
+        for route in self._baseline.unseen:
+            used |= {route.caller, route.target}
+        for server in self._servers.values():
+            if server.proxied and not (server.group in used or server.is_driver or server.is_optional):
+                advice = f"make the drivers' requests reach it or, if they need not, {quote_optional(server.group)}"
+                yield Gap(f"the application to {server.group}", f"{server.group} was given no work; {advice}")
 
     def _list_unseen_traffic(self) -> Iterator[Gap]:
         suites = {server.group for server in self._servers.values() if server.is_suite}

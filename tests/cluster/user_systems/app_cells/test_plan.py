@@ -268,6 +268,18 @@ def test_kind_that_a_rate_limit_has_kept_from_the_records_is_a_gap():
     assert [gap.route for gap in build_plan(FILE, run, SECOND).gaps] == ["user to db"]
 
 
+@pytest.mark.parametrize(
+    ("command", "is_optional", "routes"),
+    [("PING", False, ["the application to db"]), ("PING", True, []), ("GET k", False, [])],
+)
+def test_server_that_is_given_no_work_is_a_gap_unless_it_is_optional(command, is_optional, routes):
+    traffic = Traffic()
+    traffic.call(*command.split())
+    db, *others = FILE.servers
+    file = replace(FILE, servers=(replace(db, proxied=("client",), is_optional=is_optional), *others))
+    assert [gap.route for gap in build_plan(file, traffic.finish(), SECOND).gaps] == routes
+
+
 def test_request_that_is_answered_before_its_body_gets_a_row():
     traffic = Traffic()
     head = b"POST /uploads HTTP/1.1\r\nContent-Length: 2\r\n\r\n"
