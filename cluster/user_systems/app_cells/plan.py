@@ -13,6 +13,7 @@ from cluster.server_file.model import Server, ServerFile
 from cluster.text.phrases import format_ordinal
 from cluster.user_systems.app_cells.labels import name_rows, name_statement
 from cluster.user_systems.app_cells.runs import Fault, Run
+from cluster.user_systems.app_cells.startup import list_startup_reads
 from cluster.user_systems.app_cells.units import Unit, list_units
 from cluster.user_systems.application.declarations import Declarations, quote_optional
 from cluster.user_systems.application.patterns import Pattern, Write
@@ -130,7 +131,8 @@ class Gap(msgspec.Struct, frozen=True):
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
     """`cells` are in the order in which they run. `omitted_count` counts those that `--only` has left out.
 
-    `bypassed` has the routes that avoid the proxies, unless `--only` names other routes.
+    `bypassed` has the routes that avoid the proxies, unless `--only` names other routes. `startup_routes` has those
+    of the reads that have no row, because a program sends them only while it starts.
     """
 
     rows: tuple[Row, ...]
@@ -140,6 +142,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     kind_count: int
     omitted_count: int = 0
     bypassed: tuple[str, ...] = ()
+    startup_routes: tuple[str, ...] = ()
 
 
 def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence[str] = ()) -> Plan:
@@ -166,6 +169,7 @@ def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence
         kind_count=len(planner.kinds),
         omitted_count=len(all_cells) - len(cells),
         bypassed=tuple(_list_bypassed(file, baseline, all_cells, only)),
+        startup_routes=planner.startup_routes,
     )
 
 
@@ -214,7 +218,11 @@ class _Planner:
         self._lengths_us = {Column.RESPONSE_LATE: pause_us, Column.CRASH: _DOWN_US, Column.PAUSE: pause_us}
         self._servers = {server.node: server for server in file.servers}
         self._units = list_units(baseline.requests)
-        self._work = [unit for unit in self._units if baseline.began_us <= unit.sent_us < baseline.ended_us]
+        units = [unit for unit in self._units if baseline.began_us <= unit.sent_us < baseline.ended_us]
+        starting = {server.node for server in file.servers if _may_start_during_work(server)}
+        startup = list(list_startup_reads(units, starting, baseline.began_us))
+        self.startup_routes = tuple(dict.fromkeys(map(self._name_route, startup)))
+        self._work = [unit for unit in units if unit not in startup]
         work = baseline.records.result.work
         self._counted_kinds = work.kinds if work else ()  # unlike the records, they have no rate limit
         self._tail_us = self._choose_tail_us()
@@ -397,6 +405,11 @@ class _Planner:
                 yield Gap(route, "faultline cannot tell which program sends these requests")
             elif self._has_cells(unit.source) and (route, unit.main.shape) not in covered and unit.main.point_key:
                 yield Gap(route, "a transaction was still open at the end of the baseline; raise --for")
+
+
+def _may_start_during_work(server: Server) -> bool:
+    """The first requests of a driver, or of a job that finishes, are already its work."""
+    return not (server.ports or server.is_driver or server.on_exit == "finish")
 
 
 def _choose_resets(unit: Unit) -> list[int]:

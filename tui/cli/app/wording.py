@@ -69,7 +69,9 @@ def list_omissions(table: Table) -> list[str]:
 
 def list_untried(table: Table) -> list[str]:
     """Say what even a table of passes has not shown."""
+    assert table.plan is not None
     untried = list_omissions(table)
+    untried += [f"{route}: the reads that it sends only while it starts" for route in table.plan.startup_routes]
     if suites := [server.name for server in table.file.servers if server.is_suite]:
         untried.append(f"the requests of {join_words(suites)}, and recovery, because a suite is stopped at each fault")
     if not table.file.checks:

@@ -84,7 +84,8 @@ def test_transaction_is_reset_after_begin_and_its_first_statement_and_between_it
 
 def test_reads_lose_no_request_and_drivers_are_never_stopped():
     traffic = Traffic()
-    traffic.call("GET", "price", reply=b"$1\r\n7\r\n")
+    for _ in range(2):
+        traffic.call("GET", "price", reply=b"$1\r\n7\r\n")
     traffic.call("SET", "price", "8", source=USER)
     assert {cell.describe() for cell in traffic.plan().cells} == {
         "user to db: SET price: request lost",
@@ -278,6 +279,27 @@ def test_server_that_is_given_no_work_is_a_gap_unless_it_is_optional(command, is
     db, *others = FILE.servers
     file = replace(FILE, servers=(replace(db, proxied=("client",), is_optional=is_optional), *others))
     assert [gap.route for gap in build_plan(file, traffic.finish(), SECOND).gaps] == routes
+
+
+@pytest.mark.parametrize(
+    ("source", "commands", "rows"),
+    [
+        (WORKER, ["GET schema"], []),
+        (WORKER, ["GET schema", "LPOP jobs", "GET rate", "LPOP jobs"], ["LPOP jobs", "GET rate"]),
+        (WORKER, ["GET rate", "GET rate"], ["GET rate"]),
+        (WORKER, ["GET total", "SET total 1"], ["GET total", "SET total"]),
+        (USER, ["GET schema"], ["GET schema"]),
+    ],
+    ids=["alone", "before-the-work", "recurring", "one-job", "driver"],
+)
+def test_read_that_a_worker_sends_only_while_it_starts_has_no_row(source, commands, rows):
+    traffic = Traffic()
+    for command in commands:
+        traffic.call(*command.split(), source=source)
+    plan = traffic.plan()
+    assert sorted(row.name for row in plan.rows if row.caller) == sorted(rows)
+    assert plan.startup_routes == (() if commands[0] in rows else ("worker to db",))
+    assert plan.gaps == ()
 
 
 def test_request_that_is_answered_before_its_body_gets_a_row():
