@@ -160,7 +160,7 @@ class Comparison:
         if answer in (habit.usual, NOTHING, *habit.statuses) or self._declarations.is_expected(habit.target, answer):
             return True
         if habit.usual:  # a body can be too long to show its flags
-            return answer == habit.usual.partition(" with ")[0]
+            return answer == habit.usual.split()[0]
         return answer not in activity.paces or activity.paces[answer].outcome == "ok"
 
     def _find_accepted_us(self, habit: Habit, activity: Activity) -> Micros:

@@ -189,9 +189,10 @@ def presume_habits(
 
 
 def _may_have_given_up(driver: Activity, faults: FaultHistory) -> bool:
-    """Return whether its last request has failed, or has got an answer that it never got before the faults."""
-    last = max(driver.paces.values(), key=lambda pace: pace.last_us, default=None)
-    return driver.has_ended_in_error or (last is not None and faults.to_lab_us(last.first_us) >= faults.first_us)
+    """Return whether its last request has failed, has met a fault, or has got an answer that is new since the first."""
+    last = max(driver.paces.values(), key=lambda pace: pace.last_us, default=Pace())
+    has_met_fault = last.last_us < driver.tries.last_us
+    return driver.has_ended_in_error or has_met_fault or faults.to_lab_us(last.first_us) >= faults.first_us
 
 
 def _may_be_dropped(activity: Activity, habit: Habit, faults: FaultHistory, *, has_control: bool) -> bool:

@@ -18,7 +18,7 @@ from cluster.user_systems.application.declarations import Declarations
 from cluster.user_systems.application.evidence import SUCCESSES_MIN
 from cluster.user_systems.application.exits import ExitPolicy
 from cluster.user_systems.application.faults import AFTERMATH_US, FaultHistory
-from cluster.user_systems.application.habits import Key, Roles, count_driven, count_successes, presume_habits
+from cluster.user_systems.application.habits import Key, Roles, count_successes, presume_habits
 from cluster.user_systems.application.recovery import (
     WAIT_MAX_US,
     Doubt,
@@ -189,11 +189,13 @@ class RecoveryObservation:
 
     def _explain_lack_of_work(self, troubled_us: Micros) -> str:
         """After an early fault and a late recovery, the run would otherwise end with too little work to pass."""
-        if not self._options.observes_recovery or not troubled_us or self._changes:
+        if not self._options.observes_recovery or self._options.is_cell or self._changes or not self._faults.has_begun:
             return ""
-        drivers = Roles(self._servers, self._work).drivers
-        is_enough = not drivers or count_driven(count_successes(self._work), drivers) >= SUCCESSES_MIN
-        if is_enough or self._now_us >= troubled_us + WINDOW_US:
+        running = Roles(self._servers, self._work).drivers.difference(self._exits.list_ended_tables())
+        drivers = [each for each in self._work.activities if each.caller in running and not each.shape]
+        successes = sum(each.successes.count for each in drivers)
+        is_short = 0 < successes < SUCCESSES_MIN <= sum(each.tries.count for each in drivers)
+        if not is_short or self._now_us >= max(troubled_us, self._faults.to_lab_us(self._began_us)) + WINDOW_US:
             return ""
         return f"waiting for {SUCCESSES_MIN} requests to succeed"
 
