@@ -292,6 +292,8 @@ class Comparison:
         """A driver may work for a fixed time, or send a fixed number of requests."""
         if self._baseline.is_presumed:
             return habit.exits
+        if not habit.successes:  # it gets nothing done without faults either, which makes the run vacuous
+            return False
         has_fewer = activity.tries.count < _GAVE_UP_SHARE * habit.tries
         return has_fewer and activity.tries.span_us < _GAVE_UP_SHARE * habit.span_us
 
