@@ -193,4 +193,4 @@ async def test_dashboard_says_what_the_end_of_the_run_waits_for(labs, tmp_path):
     await lab.order(CRASH)
     await lab.order("finish")
     view = await lab.until(lambda view: view.traffic.awaited)
-    assert narrator.narrate(view).text.endswith("s for `POST /orders` from user to api to work as before.")
+    assert narrator.narrate(view).text.endswith("s for `POST /orders` from user to api to work again.")

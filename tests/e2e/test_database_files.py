@@ -169,7 +169,7 @@ async def test_patroni_loses_writes_only_with_asynchronous_replication(labs, mod
     await wait_for_successes(lab, 100)
     view = await finish(lab)
     assert [event.term for event in lab.all_of(RoleReported) if event.role == "leader"][-1] == 2
-    assert (view.traffic.result.vacuous_reason, bool(view.checks["acked"].checked)) == ("", True)
+    assert (view.traffic.result.vacuous_reason, bool(view.checks["acked"].checked_count)) == ("", True)
     if mode == "synchronous":
         assert list_failed_checks(view) == []
     else:

@@ -57,7 +57,7 @@ async def test_etcd_majority_serves_etcdctl_during_a_partition(labs, monkeypatch
     await lab.order("heal")
     view = await finish(lab)
     assert (list_failed_checks(view), view.traffic.result.vacuous_reason) == ([], "")
-    assert view.checks["acked"].checked
+    assert view.checks["acked"].checked_count
 
 
 @needs("etcd")

@@ -179,7 +179,7 @@ class RecoveryObservation:
         for change in self._changes[:1]:
             remaining_us = self._find_deadline_us(change) - self._now_us
             if not change.is_final and remaining_us > 0:
-                return f"waiting up to {remaining_us / SECOND:.0f} s for {change.habit.describe()} to work as before"
+                return f"waiting up to {remaining_us / SECOND:.0f} s for {change.habit.describe()} to work again"
         return ""
 
     def _is_overdue(self, change: Change) -> bool:

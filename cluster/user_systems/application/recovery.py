@@ -91,7 +91,7 @@ class Recovery:
         remaining_us = self._allowed_us - self._waited_us
         if undecided is None or remaining_us <= 0:
             return ""
-        return f"waiting up to {remaining_us / SECOND:.0f} s for {undecided.kind.describe()} to succeed again"
+        return f"waiting up to {remaining_us / SECOND:.0f} s for {undecided.kind.describe()} to work again"
 
     def _is_undecided(self, stalled: StalledKind) -> bool:
         """Return whether its caller is probably still trying, and has had no answer."""
