@@ -373,7 +373,8 @@ def test_released_application_passes_when_fixed(runtime):
 @pytest.mark.usefixtures("in_ninth_release")
 def test_released_aimed_script_fails_the_application_and_keeps_its_report(runtime):
     options = ("--headless", "--script", "aimed-script.txt", "--seed", "7", "--json")
-    done = run_own(runtime, wait_for_sales_after_the_crash, "till.toml", *options)
+    # The failing check is repeated for the time to recover, which is over 90 s.
+    done = run_own(runtime, wait_for_sales_after_the_crash, "till.toml", *options, within_s=240)
     assert done.returncode == 1, done.stdout + done.stderr
     report = json.loads(done.stdout)
     assert sorted(fault["what"].split()[0] for fault in report["faults"]) == ["crash", "lose-response", "pause"]

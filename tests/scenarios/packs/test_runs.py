@@ -27,13 +27,11 @@ async def test_runner_process_loads_a_named_pack(tmp_path):
     assert [update.outcome.verdict for update in updates if isinstance(update, RunFinished)] == ["FAIL"]
 
 
-def test_pack_can_use_the_structs_of_an_earlier_release():
+def test_meta_reports_the_cases_of_a_pack():
     pack = write_minimal("a")
-    edit(pack / "oracle.py", "OracleResult, Violation", "Evidence as Violation, Judgement as OracleResult")
-    edit(pack / "oracle.py", "len(lines)}", 'len(lines)}, cured={"fixed": 1}')
     (pack / "workload.py").write_text(
-        "from scenarios.model import Metamorphic\n"
-        'METAMORPHIC = [Metamorphic(name="n", overrides={}, expect="FAIL", why="w", min_v=1)]\n'
+        "from scenarios.metamorphic import MetamorphicCase\n"
+        'METAMORPHIC = [MetamorphicCase(name="n", overrides={}, expect="FAIL", why="w", min_violations=1)]\n'
         "def workload(rng): return []\n"
     )
     result = faultline("meta", "./a", "--json", "--scale", "1")

@@ -101,7 +101,7 @@ async def test_minority_leader_violates_expect_leader(lab: FakeLab) -> None:
     assert not done.ok
     assert done.answer == "after 100 ms there is no leader (n1 claims leadership but cannot commit)"
     [light] = lab.all_of(CheckStatusChanged)
-    assert (light.check_name, light.state, light.checked) == ("expectations", "violated", 1)
+    assert (light.check_name, light.state, light.checked_count) == ("expectations", "violated", 1)
     assert light.evidence == f"expect leader within 100ms: {done.answer}"
 
 

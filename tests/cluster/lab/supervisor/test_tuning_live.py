@@ -48,7 +48,9 @@ async def test_tuning_reaches_every_node_and_is_replayed(labs, tmp_path):
     crash = await lab.fault("crash n4")
 
     def verdicts():
-        return [v for v in lab.all_of(SuspicionChanged) if v.subject == "n4" and v.convicted and v.at_us > crash.at_us]
+        return [
+            v for v in lab.all_of(SuspicionChanged) if v.subject == "n4" and v.is_suspected and v.at_us > crash.at_us
+        ]
 
     await lab.until(lambda _: verdicts())
     assert verdicts()[0].detector == "timeout"
@@ -79,4 +81,6 @@ async def test_longer_interval_slows_heartbeats_without_a_suspicion(labs):
     view = await lab.until(lambda view: len(arrivals(view, "n1", "n2", applied_us)) >= 2)
     assert peer_samples(view, "n1", "n2")[-1].mean_us > SECOND
     assert view.nodes["n1"].state.gossip_bytes_sent > 0
-    assert not [verdict for verdict in lab.all_of(SuspicionChanged) if verdict.convicted and verdict.at_us > done.at_us]
+    assert not [
+        verdict for verdict in lab.all_of(SuspicionChanged) if verdict.is_suspected and verdict.at_us > done.at_us
+    ]
