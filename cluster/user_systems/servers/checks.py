@@ -19,6 +19,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.server_file.model import Check
 from cluster.telemetry.event_types.traffic import PHASE_FINISHING, PhaseChanged
 from cluster.telemetry.events import CheckStatusChanged
+from cluster.user_systems.application.habits import Roles
 from cluster.user_systems.application.recovery import WAIT_MAX_US, choose_time_to_recover_us
 from cluster.user_systems.application.work import WorkTally
 from cluster.user_systems.protocol.control import ProblemKind, RouterSpec
@@ -33,6 +34,8 @@ _DRAIN_S = 1.0  # for the servers to finish the drivers' last requests
 _FIRST_RETRY_S = 0.5
 _RETRY_MAX_S = 10.0
 _RETRY_SHARE = 0.25  # of a wait that the user has not asked for, since most such checks never pass
+# Late work needs someone to do it. Without a worker, that takes a timer in a server, and few of those are slower.
+_QUIET_MAX_US: Micros = 60 * SECOND
 
 
 class ApplicationChecks:
@@ -45,12 +48,14 @@ class ApplicationChecks:
         outbox: Outbox,
         list_links: Callable[[], Sequence[LinkCounters]],
         tally: WorkTally,
+        slow_monitors: Callable[[], None],
     ) -> None:
         self._spec = spec
         self._clock = clock
         self._outbox = outbox
         self._list_links = list_links
         self._tally = tally
+        self._slow_monitors = slow_monitors
         self._sent_before_work = Counter[str]()
 
     def _count_sent(self) -> Counter[str]:
@@ -139,7 +144,8 @@ class ApplicationChecks:
         self._clock.update()
         began_us = self._clock.machine_us
         self._outbox.emit(PhaseChanged(began_us, PHASE_FINISHING, f'{reason} (within = "0s" would fail it at once)'))
-        attempt = await self._run_until_true(check, wait_us, failure)
+        self._slow_monitors()
+        attempt = await self._run_until_true(check, wait_us, failure, ends_if_quiet=self._may_end_if_quiet())
         self._clock.update()
         self._outbox.emit(PhaseChanged(self._clock.machine_us, PHASE_FINISHING))
         if attempt.state != OK:
@@ -147,16 +153,28 @@ class ApplicationChecks:
         delay_s = math.ceil((self._clock.machine_us - began_us) / SECOND)
         return Attempt(OK, f"it failed at first, and passed {delay_s} s later")
 
+    def _may_end_if_quiet(self) -> bool:
+        """A worker can wait in silence for a job that its queue will deliver again."""
+        work = self._tally.summarize(self._clock.machine_us)
+        callers = {kind.caller for kind in work.kinds}
+        has_worker = not Roles(self._spec.servers, work).workers.isdisjoint(callers)
+        return not has_worker and not self._spec.options.time_to_recover_us
+
     def _publish(self, check: Check, attempt: Attempt) -> None:
         self._clock.update()
         state, evidence, output = attempt
         at_us = self._clock.machine_us
         self._outbox.emit(CheckStatusChanged(at_us, check.name, state, evidence, checked_count=1, output=output))
 
-    async def _run_until_true(self, check: Check, wait_us: Micros, first: Attempt | None = None) -> Attempt:
+    async def _run_until_true(
+        self, check: Check, wait_us: Micros, first: Attempt | None = None, *, ends_if_quiet: bool = False
+    ) -> Attempt:
+        """With `ends_if_quiet`, give up early once the programs have long had no traffic between the attempts."""
         now_s = asyncio.get_running_loop().time
         began_s = now_s()
-        deadline_s = began_s + wait_us / SECOND
+        limit_s = began_s + wait_us / SECOND
+        quiet_s = _QUIET_MAX_US / SECOND if ends_if_quiet else math.inf
+        deadline_s = min(limit_s, began_s + quiet_s)
         interval_s = _FIRST_RETRY_S
         interval_max_s = _RETRY_MAX_S if check.has_within else max(_RETRY_MAX_S, _RETRY_SHARE * wait_us / SECOND)
         history = []
@@ -168,10 +186,14 @@ class ApplicationChecks:
                 history.append((now_s() - began_s, attempt.output))
             if attempt.state == OK or is_last:
                 break
+            sent = self._count_sent()
             await asyncio.sleep(max(0, min(interval_s, deadline_s - now_s())))
+            if self._count_sent() != sent:
+                deadline_s = min(limit_s, now_s() + quiet_s)
             interval_s = min(2 * interval_s, interval_max_s)
         if attempt.output is None:
             return attempt
+        wait_us -= round((limit_s - deadline_s) * SECOND)
         output = replace(attempt.output, within_us=wait_us, has_within=check.has_within, decline=find_decline(history))
         return attempt._replace(output=output)
 

@@ -32,6 +32,7 @@ from cluster.user_systems.servers.workload import ServerWorkload
 from cluster.user_systems.states.node_states import NodeStates
 
 _FIRST_LEADER_TIMEOUT_US: Micros = 10 * SECOND
+_SLOW_PROBE_INTERVAL_S = 2  # it delays the end of a long wait only a little
 
 
 class ServerCluster:
@@ -66,7 +67,7 @@ class ServerCluster:
         self.exceptions = LoggedExceptions(spec.servers)
         self._starting: dict[NodeId, StartupLog] = {}  # the running servers that are not ready yet
         self._links = LinkSampler()
-        self._checks = ApplicationChecks(spec, clock, outbox, list_links, tally)
+        self._checks = ApplicationChecks(spec, clock, outbox, list_links, tally, self.slow_monitors)
         self._tally = tally
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}
         groups = {server.node: server.group for server in spec.servers}
@@ -139,6 +140,11 @@ class ServerCluster:
         self._starting[node] = StartupLog()
         self.states.start_process(node, epoch)
         self._monitoring[node] = self._tasks.create_task(self.monitors[node].run(epoch, pid, handle_ready))
+
+    def slow_monitors(self) -> None:
+        """Probe the servers less often, because those commands would be most of a long wait's cost."""
+        for monitor in self.monitors.values():
+            monitor.interval_s = _SLOW_PROBE_INTERVAL_S
 
     def is_monitored(self, node: NodeId) -> bool:
         return node in self._monitoring

@@ -36,7 +36,6 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.failure_story.diagnosis import HANG
 from cluster.scripts.expectation import CHECK_NAME
 from cluster.user_systems.application.patterns import Pattern
-from cluster.user_systems.application.recovery import SIMULATED_RECOVERY_US
 from cluster.user_systems.checking.checkers import NO_CRASHES, RECOVERY
 from cluster.user_systems.checking.durability import DurabilityCheck
 from cluster.user_systems.sim.messages.loops import LOOP
@@ -136,7 +135,7 @@ def _shrink_with_short_waits(
     """
     options = failing.setup.options
     waited_us = failing.virtual_us - failing.began_us - failing.ended_us
-    if not options.observes_recovery or options.time_to_recover_us or waited_us < SIMULATED_RECOVERY_US // 2:
+    if not options.observes_recovery or options.time_to_recover_us or waited_us < 2 * _SHORT_WAIT_US:
         return None
     if kind[0] not in (*launcher.kind.checks, RECOVERY):
         return None

@@ -263,7 +263,7 @@ class ServerRun(Run):
 
     def _await_one_leader(self) -> None:
         for wait in self._checkers.recovery_wait.await_one_leader(self._describe_cluster()):
-            self._recovery.slow_monitors()
+            self._engine.cluster.slow_monitors()
             self._perform([wait])
 
     def _check_stated_roles(self) -> None:

@@ -140,15 +140,10 @@ class RecoveryProbe:
                 return client, operation
         return None
 
-    def slow_monitors(self) -> None:
-        """Probe the servers less often, because those commands would be most of a long wait's cost."""
-        for monitor in self._engine.cluster.monitors.values():
-            monitor.interval_s = _INTERVAL_S
-
     async def run(self, choose: Callable[[], Request | None], deadline_us: Micros, ready_timeout_us: Micros) -> None:
         """Send the requests that `choose` returns, until one succeeds."""
         self.has_recovered = False
-        self.slow_monitors()
+        self._engine.cluster.slow_monitors()
         earlier_bytes = self._count_response_bytes()
         self._engine.exited_adapters.clear()
         first_errors = await self.try_until(choose, deadline_us)
