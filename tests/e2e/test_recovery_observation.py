@@ -146,4 +146,4 @@ def test_failure_that_waits_in_vain_is_shrunk_with_short_waits_and_confirmed_wit
         best = shrink(launcher, failing, ("once", ""), lambda _: None, runner=runner).best
     assert [line.command.verb for line in best.injected] == ["crash"]
     assert best.setup.options == failing.setup.options
-    assert [outcome for _, outcome in runner.known if outcome and outcome.virtual_us > 500 * SECOND] in ([], [best])
+    assert [outcome for _, outcome in runner.known if outcome and outcome.virtual_us > 60 * SECOND] in ([], [best])

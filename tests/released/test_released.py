@@ -1203,4 +1203,5 @@ def test_lab_script_runs_in_the_simulator(sample, counts, tmp_path, run_json):
 
 def test_script_has_its_commands():
     script = parse_script((FIRST / "drill.txt").read_text())
-    assert [type(command) for _, command in script] == [model.Pause, model.Put, model.Cut, model.Rumour, model.Spoil]
+    expected = [model.Pause, model.Put, model.Partition, model.Rumour, model.RandomLinkFault]
+    assert [type(command) for _, command in script] == expected

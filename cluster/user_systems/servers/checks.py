@@ -179,7 +179,8 @@ class ApplicationChecks:
         interval_max_s = _RETRY_MAX_S if check.has_within else max(_RETRY_MAX_S, _RETRY_SHARE * wait_us / SECOND)
         history = []
         while True:
-            is_last = now_s() >= deadline_s
+            # A rounding error must not count as time, because a sleep that short would not advance a virtual clock.
+            is_last = round((deadline_s - now_s()) * SECOND) <= 0
             attempt = first or await self._run(check)
             first = None
             if attempt.output:

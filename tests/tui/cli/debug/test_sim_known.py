@@ -169,6 +169,7 @@ def test_a_fragile_bug_keeps_three_repros_of_which_the_first_is_one(sim, monkeyp
 def test_a_scripted_action_stays_if_the_check_would_also_fail_without_it(sim):
     server = """
     workload = "none"
+    time_to_recover = "10min"  # as a float, the end of this wait is just after the microsecond at which it is due
     server.store.command = ["sleep", "1000"]
     server.store.ready.command = ["true"]
     server.store.action.migrate.command = ["sh", "-c", "echo 1 > {data}/version"]
