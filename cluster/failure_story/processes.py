@@ -52,5 +52,5 @@ def describe_process(status: CheckStatusChanged, last_write: Sequence[StoryLine]
             StoryLine(status.at_us, "check", (node,), status.evidence, is_wrong=True),
         )
         headline = f"{node} was still starting when faultline stopped waiting."
-        return FailureStory(status.check_name, headline, lines, "Hint: to wait longer, raise ready_timeout.")
+        return FailureStory(status.check_name, headline, lines, "Hint: to wait longer, raise time_to_recover.")
     return None

@@ -137,6 +137,7 @@ def test_generic_debugger_loads_no_built_in_explanation():
     script = "import sys, cluster.debugger.debugger, cluster.debugger.diagrams.diagram; print(*sys.modules)"
     modules = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout.split()
     assert "cluster.debugger.answers.why" in modules
-    specific = read_contracts()["generic-debugger"]["forbidden_modules"].split()
+    layers = read_contracts()["debugger-layers"]["layers"].replace("|", " ").split()
+    specific = {f"cluster.debugger.{name}" for name in layers[: layers.index("debugger")]}
     assert "cluster.debugger.raft" in specific
-    assert set(modules) & set(specific) == set()
+    assert set(modules) & specific == set()

@@ -12,7 +12,7 @@ from cluster.debugger.debugger import ReadOnlyDebugger
 from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.supervisor.opened_event import build_opened_event
 from cluster.telemetry.event_types.messages import MessageRecord, MessagesLogged
-from cluster.telemetry.event_types.run_results import RunChecked
+from cluster.telemetry.event_types.run_results import CitedOperation, RunChecked
 from cluster.telemetry.event_types.servers import ServerInfo
 from cluster.telemetry.event_types.traffic import StderrLine, StderrLogged
 from cluster.telemetry.events import CheckStatusChanged, SuspicionChanged
@@ -96,10 +96,11 @@ def test_lost_write_is_cited_rather_than_an_earlier_stale_read():
 
 
 def test_witness_row_is_at_the_end_of_its_operation():
+    cited = CitedOperation(0, "c1", "n2", 0, 0, invoked_us=2 * SECOND)
     debugger = open_run(
         *(line for at_s in (1, 2, 3) for line in operate(at_s, "read", "0", "1")),
         CheckStatusChanged(4 * SECOND, "linearizable", "violated", "", 3),
-        RunChecked(4 * SECOND, witness=("2.0000 to 2.0000 s: c1 read 1 on n2",)),
+        RunChecked(4 * SECOND, witness=("2.0000 to 2.0000 s: c1 read 1 on n2",), cited=(cited,)),
     )
     assert list_evidence(debugger) == ("4  2.0000 to 2.0000 s: c1 read 1 on copy",)
 

@@ -55,7 +55,7 @@ async def test_three_nodes_elect_a_leader_and_serve(trio: Nodes, supervisor: Sup
     assert (await trio.request(Cas("k", "0", "2"))).swapped is False
     for node in TRIO:
         ready = await supervisor.wait_for_event("ready", lambda e, n=node: e.node == n)
-        assert (ready.epoch, ready.recovered) == (1, 0)
+        assert (ready.epoch, ready.last_index) == (1, 0)
         state = await supervisor.state(lambda s, n=node: s.node == n and s.applied > leader.last_index and s.rtt != ())
         assert len(state.peer_statuses) == 2
         assert state.cpu_us > 0
@@ -100,7 +100,7 @@ async def test_restarted_node_recovers_from_disk(trio: Nodes, supervisor: Superv
     since = len(supervisor.events)
     await trio.restart(leader.node)
     ready = await supervisor.wait_for_event("ready", lambda e: e.node == leader.node and e.epoch == 2, since)
-    assert ready.recovered >= leader.last_index > 20
+    assert ready.last_index >= leader.last_index > 20
     assert ready.term >= leader.term
     await supervisor.state(lambda s: s.node == leader.node and s.epoch == 2 and s.applied >= leader.last_index)
 

@@ -17,6 +17,8 @@ from tests.programs import needs
 
 pytestmark = [pytest.mark.exhaustive, needs("native")]
 
+IMPATIENT = "time_to_recover = '90s'\n"  # the slow store needs 150 s
+
 # Only the first process reaches the code that follows.
 ONCE = "os.path.exists('{data}/once') and time.sleep(1e6); os.mkdir('{data}/once'); time.sleep(2)\n"
 SURVIVED = "import traceback\ntry: 1/0\nexcept Exception: traceback.print_exc()\n"
@@ -123,23 +125,24 @@ def test_unknown_value_is_rejected(run):
 @pytest.mark.parametrize(
     "rest", ["", python_table("server.job", "time.sleep(2)", FINISH)], ids=["alone", "finished job"]
 )
-def test_slow_recovery_names_ready_timeout(run, rest):
-    outcome, records = run(describe_store("slow") + rest, CRASH)
+def test_slow_recovery_names_the_time_to_recover(run, rest):
+    outcome, records = run(IMPATIENT + describe_store("slow") + rest, CRASH)
     story = build_failure_story(records, check="recovery")
     assert story.headline == "store was still starting when faultline stopped waiting."
     assert story.lines[-2].text == "store is not ready yet, and logs: replayed 120 of 150 segments"
     assert round(story.lines[-2].at_us / SECOND) == 121
-    assert "raise ready_timeout" in story.remark
+    assert "raise time_to_recover" in story.remark
     assert "longer ready_timeout" in outcome.warnings["ready"]
 
 
-def test_slow_recovery_names_ready_timeout_if_only_writes_are_probed(run, monkeypatch):
+def test_slow_recovery_names_the_time_to_recover_if_only_writes_are_probed(run, monkeypatch):
     monkeypatch.setattr(RecoveryProbe, "choose_read", lambda _: None)  # as after shrinking has removed every read
-    _, records = run(describe_store("slow"), CRASH, is_strict=False)  # an earlier violation skips that probe
+    # An earlier violation would skip that probe.
+    _, records = run(IMPATIENT + describe_store("slow"), CRASH, is_strict=False)
     story = build_failure_story(records, check="recovery")
     assert story.headline == "store was still starting when faultline stopped waiting."
     assert story.lines[-1].text.startswith("no server could accept a write")
-    assert "raise ready_timeout" in story.remark
+    assert "raise time_to_recover" in story.remark
 
 
 def test_slow_recovery_passes_strict_with_a_longer_timeout(run):

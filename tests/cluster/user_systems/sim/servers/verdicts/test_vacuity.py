@@ -29,7 +29,7 @@ def run(path, *script, verdict="vacuous", **options):
 
 
 def test_store_that_turns_read_only_has_one_outage_and_its_adapter_is_not_blamed(tmp_path):
-    override = "f == 'cas' and dict(code=22) or f == 'write' and age > 4 and dict(code=11)"
+    override = "f == 'cas' and dict(code=30) or f == 'write' and age > 4 and dict(code=11)"
     # Without a fault that excuses it, the store would fail the recovery check.
     outcome = run(write_file(tmp_path, override), "at 1 skew db +1s for 100ms", verdict="unknown", for_s=15, rate=30)
     (outage,) = outcome.outages

@@ -83,7 +83,7 @@ def test_store_without_cas_passes_after_one_attempt(run):
         ("f == 'cas' and dict(code=10) or f == 'read' and dict(code=20)", {}, "violation"),
         ("f == 'cas' and dict(code=11)", {}, "vacuous"),
         ("f != 'read' and dict(code=10)", {}, "vacuous"),
-        ("f == 'cas' and dict(code=10 if age > 2 else 22)", {}, "vacuous"),
+        ("f == 'cas' and dict(code=10 if age > 2 else 22)", {}, "violation"),  # it has refused matching values
         ("f == 'cas' and dict(code=10)", {"has_server_rules": False}, "vacuous"),
     ],
 )
