@@ -147,5 +147,6 @@ def test_saved_drill_is_rescored_from_its_own_contents(tmp_path: Path) -> None:
     (loaded,), errors = history.load_all(tmp_path)
     assert (loaded, loaded.trainee, loaded.spec, loaded.log.rules_version, errors) == (saved, "Ada", SPEC, 3, [])
     assert score_drill(loaded.log) == saved.score
-    assert saved_drill.validate(replace(saved, log=replace(saved.log, rules_version=4)))
-    assert saved_drill.validate(replace(saved, log=replace(saved.log, actions=())))
+    for log in (replace(saved.log, rules_version=4), replace(saved.log, actions=())):
+        with pytest.raises(UsageError):
+            saved_drill.from_document(saved_drill.to_document(replace(saved, log=log)), type(saved), "drill.json")
