@@ -64,7 +64,7 @@ def test_cells_keep_their_style_when_the_spec_is_reworded(scene, monkeypatch):
     before = build()
     reword_specs(monkeypatch)
     after = build()
-    assert after.view != before.view
+    assert after.description != before.description
     assert styles(after) == styles(before)
 
 
@@ -72,7 +72,9 @@ def test_cells_keep_their_style_when_the_spec_is_reworded(scene, monkeypatch):
 def test_stages_that_are_compared_declare_a_value(card):
     columns = (*card.view.column, *card.view.counter)
     referenced = {column.same_as for column in columns} | (
-        {card.demo.counter.counter, card.demo.counter.column} if card.demo else set()
+        {card.demo.headline_number.dashboard_counter, card.demo.headline_number.dashboard_column}
+        if card.demo
+        else set()
     )
     compared = [
         column for column in columns if column.bad or column.good or column.same_as or column.title in referenced
@@ -88,7 +90,7 @@ def test_staged_counters_keep_their_figure_and_style_when_the_spec_is_reworded(m
     before = incident_views.run_of("gossip-storm", lines, 10)
     reword_specs(monkeypatch)
     after = incident_views.run_of("gossip-storm", lines, 10)
-    assert headline_number(after, reworded_card("gossip-storm").demo.counter) == 12.5
+    assert headline_number(after, reworded_card("gossip-storm").demo.headline_number) == 12.5
     assert styles(after) == styles(before)
 
 
