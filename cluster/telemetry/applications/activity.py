@@ -43,6 +43,7 @@ class Activity(msgspec.Struct, kw_only=True):
         latest: The last few of those answers, if their requests were sent after the last fault.
         failed_us: When such a request failed last, or 0.
         before: What `latest` was when the first fault began.
+        successes_before, successes_after: How many came before the first fault, and how many since the last one.
         usual: The first good answer that has recurred, or else the only one before the first fault, or "".
         new_writes, tasks: Of a table, see `NewWork`.
     """
@@ -58,6 +59,8 @@ class Activity(msgspec.Struct, kw_only=True):
     failed_us: Micros = 0
     paces: dict[str, AnswerPace] = {}
     before: tuple[str, ...] = ()
+    successes_before: int = 0
+    successes_after: int = 0
     usual: str = ""
     new_writes: int = 0
     tasks: int = 0

@@ -53,6 +53,8 @@ class ActivityTally:
     def count_success(self, kind: RequestKind, now_us: Micros) -> None:
         for activity in self._find(kind):
             self._add(activity.successes, now_us)
+            if self._faults.is_calm_since(now_us):
+                activity.successes_after += 1
 
     def count_end(self, kind: RequestKind, now_us: Micros, *, is_answered: bool) -> None:
         for activity in self._find(kind):
@@ -83,9 +85,11 @@ class ActivityTally:
         for activity in self._activities.values():
             if is_first:
                 activity.before = activity.latest
+                activity.successes_before = activity.successes.count
                 activity.usual = activity.usual or _find_only_good_answer(activity)
             activity.latest = ()
             activity.failed_us = 0
+            activity.successes_after = 0
 
     def summarize(
         self, waiting: Iterable[RequestKind], new_work: Mapping[str, NewWork], now_us: Micros

@@ -23,7 +23,7 @@ from cluster.text.phrases import join_words
 from cluster.user_systems.application.activity import NOTHING, SUCCESS
 from cluster.user_systems.application.declarations import Declarations, quote_expected, quote_optional
 from cluster.user_systems.application.faults import FaultHistory
-from cluster.user_systems.application.habits import Key, Roles, count_driven
+from cluster.user_systems.application.habits import Key, Roles, count_driven, count_successes_after_faults
 from cluster.user_systems.application.kinds import RECURRING_MIN
 from cluster.user_systems.application.recovery import TIMEOUT_US, format_wait
 
@@ -333,14 +333,18 @@ class Comparison:
         """Find a worker that does all of its work more slowly, in every window, than the drivers supply it."""
         kinds = [each for each in self._habits if each.caller == habit.caller and each.shape and each.is_steady]
         windows = self._moment.windows
-        if not kinds or not windows or self._has_exited(habit):
+        if self._baseline.is_presumed:
+            windows = [count_successes_after_faults(self._moment.work)]
+        if not windows or self._has_exited(habit):
             return None
-        if not all(self._is_slow(kind, window) for kind in kinds for window in windows):
+        slow = [kind for kind in kinds if all(self._is_slow(kind, window) for window in windows)]
+        # A presumed rate is rough, and only raises the question for a control run. One slow kind is enough for that.
+        if not slow or (slow != kinds and not self._baseline.is_presumed):
             return None
-        kind = kinds[-1]
+        kind = slow[-1]
         expected = kind.share * count_driven(windows[-1], self._roles.drivers)
         percent = round(100 * self._count_done(kind, windows[-1]) / expected, -1)
-        text = f"{self._when}, {habit.caller} still does only about {percent:.0f}% as much work as without faults"
+        text = f"{self._when}, {habit.caller} still does only about {percent:.0f}% as much work as {self._otherwise}"
         remedy = f"if that is correct, {quote_optional(habit.caller)}"
         return Change(Symptom.SLOW, habit, text, remedy, self._moment.began_us)
 

@@ -24,6 +24,8 @@ from cluster.user_systems.application.kinds import RECURRING_MIN
 
 _REST_MIN_US: Final[Micros] = 2 * SECOND  # in real time, a busy machine can hold up any program for a second
 _REST_FACTOR: Final = 1.5  # a loop's next pause can be somewhat longer than any so far
+# A leak that a fault has started needs time to empty a pool. This is as long as a cell of `faultline app` gives it.
+_TRIAL_US: Final[Micros] = 10 * SECOND
 # These say that the caller was not let in, so they show nothing of the work. A sold-out shop's 409 does.
 _GATE_STATUSES: Final = ("401", "403", "408", "429")
 
@@ -53,6 +55,10 @@ class Roles:
 
 def count_successes(work: Work) -> Counter[Key]:
     return Counter({activity.key: activity.successes.count for activity in work.activities})
+
+
+def count_successes_after_faults(work: Work) -> Counter[Key]:
+    return Counter({activity.key: activity.successes_after for activity in work.activities})
 
 
 def count_driven(successes: Counter[Key], drivers: Container[str]) -> int:
@@ -170,12 +176,16 @@ def presume_habits(
 ) -> Baseline:
     """Presume that whatever has worked so far should go on. Presume more if a control run can rule it out."""
     roles = Roles(servers, work)
+    is_on_trial = has_control and faults.has_begun and any(driver not in finished for driver in roles.drivers)
+    driven_before = count_driven(Counter({each.key: each.successes_before for each in work.activities}), roles.drivers)
     habits = []
     for activity in roles.list_judged():
         habit = _describe(activity, roles, ending=activity.before if faults.has_begun else activity.latest)
         first_failures_us = (pace.first_us for pace in activity.paces.values() if pace.outcome == "failed")
         may_fail = not faults.has_begun or any(faults.to_lab_us(each) < faults.first_us for each in first_failures_us)
         habit = replace(habit, rest_us=_allow_rest_us(activity.successes), may_fail=may_fail)
+        if is_on_trial and activity.caller in roles.workers:
+            habit = replace(habit, share=_presume_share(activity, driven_before))
         if habit.shape:
             habits.append(replace(habit, is_steady=_may_be_dropped(activity, habit, faults, has_control=has_control)))
         elif habit.is_driver and habit.caller in finished:
@@ -185,7 +195,14 @@ def presume_habits(
             has_polled = activity.answers.count > activity.successes.count
             is_endless = faults.has_begun and (habit.is_driver or has_polled)
             habits.append(replace(habit, is_steady=_has_rhythm(activity.successes), is_endless=is_endless))
-    return Baseline(tuple(habits), is_presumed=True)
+    return Baseline(tuple(habits), trial_us=_TRIAL_US if is_on_trial else 0, is_presumed=True)
+
+
+def _presume_share(activity: Activity, driven_before: int) -> float:
+    """If the first fault came too early to see the worker's rate, each success of a driver may be a job for it."""
+    if activity.successes_before < RECURRING_MIN or not driven_before:
+        return 1.0
+    return activity.successes_before / driven_before
 
 
 def _may_have_given_up(driver: Activity, faults: FaultHistory) -> bool:
