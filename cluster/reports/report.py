@@ -162,6 +162,7 @@ class Reporter:
                 next(reversed(self.faults.values())).point = event.point
             case e.FaultEnded() if event.id in self.faults:
                 self.faults[event.id].ended_us = event.at_us
+                self.script.results.record_fault_end(event)
             case e.SuspicionChanged() if event.state is not None:
                 self._record_server_suspicion(self.view.verdicts[-1])
             case e.SuspicionChanged(is_suspected=True):

@@ -1,6 +1,6 @@
 """Collects the *skips* of a run: faults that had no effect, and operation types that never succeeded.
 
-A run with skips tested less than the user asked for. Skips are reported as warnings, and never change the verdict.
+Skips are reported as warnings. `cluster.scripts.verdict` decides whether a script's idle fault makes the run vacuous.
 """
 
 from collections import Counter

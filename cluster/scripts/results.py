@@ -19,7 +19,7 @@ from cluster.commands.script import ScriptLine
 from cluster.core.types import SECOND, Micros
 from cluster.scripts.schedule import executed_command, fault_duration_us
 from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.events import CommandDone, Event
+from cluster.telemetry.events import CommandDone, Event, FaultEnded
 lazy from cluster.server_file.secret_references import is_hidden_form
 
 VALUES_MAX = 20  # the most distinct values that are counted for a repeated `get`
@@ -48,6 +48,8 @@ class LineResult(msgspec.Struct):
     first_results: dict[CommandOutcome, CommandResult] = {}  # the first result with each outcome
     read_values: dict[str | None, int] = {}  # how often a `get` read each value
     notes: dict[str, str] = {}  # the first one with each code
+    idle_count: int = 0  # of its faults that had no effect
+    idle_reason: str = ""  # of the first of those
 
     def add(self, result: CommandResult) -> None:
         self.outcome_counts[result.outcome] = self.outcome_counts.get(result.outcome, 0) + 1
@@ -58,6 +60,8 @@ class LineResult(msgspec.Struct):
     def merge(self, other: LineResult) -> None:
         """Add the executions of the same line in another run."""
         self.notes = other.notes | self.notes
+        self.idle_count += other.idle_count
+        self.idle_reason = self.idle_reason or other.idle_reason
         for outcome, count in other.outcome_counts.items():
             self.outcome_counts[outcome] = self.outcome_counts.get(outcome, 0) + count
             self.first_results.setdefault(outcome, other.first_results[outcome])
@@ -71,6 +75,11 @@ class LineResult(msgspec.Struct):
     @property
     def _is_read(self) -> bool:
         return isinstance(executed_command(self.line.command), model.Get)
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether it has started faults, and none of them had an effect."""
+        return self.idle_count == self.outcome_counts.get(CommandOutcome.DONE)
 
     @property
     def has_uncounted_values(self) -> bool:
@@ -114,6 +123,7 @@ class ScriptResults:
     def __init__(self, lines: Sequence[ScriptLine]) -> None:
         self._results = [LineResult(line) for line in lines]
         self._started: set[int] = set()
+        self._fault_lines: dict[int, int] = {}  # the index of the line that has started each active fault
 
     def start(self, index: int) -> None:
         """Mark a line as submitted, so that a missing result counts as `NO_RESPONSE` instead of `NOT_RUN`."""
@@ -121,6 +131,15 @@ class ScriptResults:
 
     def add(self, index: int, result: CommandResult) -> None:
         self._results[index].add(result)
+        if result.fault:
+            self._fault_lines[result.fault] = index
+
+    def record_fault_end(self, event: FaultEnded) -> None:
+        index = self._fault_lines.pop(event.id, None)
+        if index is not None and event.no_effect:
+            result = self._results[index]
+            result.idle_count += 1
+            result.idle_reason = result.idle_reason or event.no_effect
 
     def add_note(self, index: int, code: str, text: str) -> None:
         self._results[index].notes.setdefault(code, text)
@@ -177,6 +196,8 @@ class ScriptTracker:
         for event in batch:
             if isinstance(event, CommandDone):
                 self.record_response(event)
+            elif isinstance(event, FaultEnded):
+                self.results.record_fault_end(event)
 
     def record_response(self, done: CommandDone) -> bool:
         """Record the response if it belongs to a script line, and return whether it does."""

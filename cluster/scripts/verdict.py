@@ -18,10 +18,18 @@ def add_script_findings(findings: Sequence[Finding], line_results: Sequence[Line
     unsuccessful = [line for line in line_results if not line.overall.outcome.succeeded]
     # A run without work explains a line that never succeeded, such as a fault that waited for a request.
     is_explained = any(finding.kind is FindingKind.UNTESTED for finding in findings)
-    if is_explained or not unsuccessful:
+    if is_explained:
         return list(findings)
-    text = f"{_name_failure(unsuccessful[0])}: {_describe_first(unsuccessful)}"
-    return [*findings, Finding(FindingKind.UNEXPLAINED, text)]
+    if unsuccessful:
+        text = f"{_name_failure(unsuccessful[0])}: {_describe_first(unsuccessful)}"
+        return [*findings, Finding(FindingKind.UNEXPLAINED, text)]
+    idle = [Finding(FindingKind.UNTESTED, _describe_idle(line)) for line in line_results if line.is_idle]
+    return [*findings, *idle]
+
+
+def _describe_idle(result: LineResult) -> str:
+    line = result.line
+    return f"line {line.number}: {display_command(line.text)} had no effect, so it tested nothing: {result.idle_reason}"
 
 
 def _name_failure(result: LineResult) -> str:

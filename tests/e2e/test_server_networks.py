@@ -102,7 +102,7 @@ async def test_loss_without_udp_is_reported(labs):
     await apply(lab, "loss all 100%")
     assert await call(first, "tcp", second.ports[0].proxy_port) == "echoed"
     await finish(lab)
-    assert any("dropped nothing; it applies only to UDP" in warning for warning in list_warnings(lab))
+    assert any("dropped nothing; in real time it applies only to UDP" in warning for warning in list_warnings(lab))
 
 
 @needs_namespaces

@@ -379,8 +379,9 @@ async def test_server_that_hangs_but_still_accepts_connections_never_recovered(l
         writer.write(b'{"type": "hang"}\n')
         await lab.until(lambda view: view.traffic.counts.timeouts)
         view = await finish(lab)
-    warnings = [each.text for each in view.traffic.result.warnings if each.node]
-    assert warnings == ["db never recovered: 5 s after the run ended, its reads still time out"]
+    recovery = view.checks["recovery"]
+    assert recovery.state == "unknown"
+    assert recovery.evidence.startswith("db never recovered: 5 s after the run ended, its reads still time out")
 
 
 @pytest.mark.parametrize(("term", "failed"), [("1", ["election safety"]), ("{index}", [])])

@@ -55,6 +55,8 @@ class FaultInjector(FaultLifecycle):
             self._world.record_event(event)
             if isinstance(event, FaultEnded) or event.id in self.effects.waiting:
                 checker.skips.feed(event)
+            if isinstance(event, FaultEnded) and self._world.script_run is not None:
+                self._world.script_run.results.record_fault_end(event)
             checker.check_event(event)
 
     def start(self, command: model.Fault, roster: Roster, issuer: str) -> CommandResult:

@@ -146,7 +146,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence[str] = ()) -> Plan:
-    """Plan the table. With `only`, keep just the cells and the gaps that match one of those patterns.
+    """Plan the table. With `only`, keep just the cells that match one of those patterns, and the gaps on their routes.
 
     Raise `UsageError` for a pattern that matches nothing. With a typo, the cells of the others could pass.
     """
@@ -160,7 +160,10 @@ def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence
             raise UsageError(f"--only: no cell matches {pattern[:60]!r}{_list_names(cells)}")
     if only:
         cells = [cell for cell in cells if any(map(cell.is_selected_by, only))]
-        gaps = [gap for gap in gaps if any(map(gap.is_selected_by, only))]
+    bypassed = list(_list_bypassed(file, baseline))
+    if _names_only_routes(only, all_cells, gaps):
+        gaps = [gap for gap in gaps if any(_names(pattern, gap.route) for pattern in only)]
+        bypassed = [route for route in bypassed if any(_names(pattern, route) for pattern in only)]
     return Plan(
         rows=tuple(dict.fromkeys(cell.row for cell in cells)),
         cells=tuple(sorted(cells, key=_rank)),
@@ -168,21 +171,23 @@ def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence
         request_count=sum(map(len, planner.kinds)),
         kind_count=len(planner.kinds),
         omitted_count=len(all_cells) - len(cells),
-        bypassed=tuple(_list_bypassed(file, baseline, all_cells, only)),
+        bypassed=tuple(bypassed),
         startup_routes=planner.startup_routes,
     )
 
 
-def _list_bypassed(file: ServerFile, baseline: Run, cells: Sequence[Cell], only: Sequence[str]) -> Iterator[str]:
-    """A pattern such as `response lost` asks for that fault on every route, also on one that has no rows."""
-    routes = {cell.row.route if cell.row.caller else cell.describe() for cell in cells}
-    has_general_pattern = not only or not all(any(_names(pattern, route) for route in routes) for pattern in only)
+def _list_bypassed(file: ServerFile, baseline: Run) -> Iterator[str]:
     declarations = Declarations(file.servers)
     for each in baseline.unseen:
-        route = f"{each.caller} to {each.target}"
-        is_selected = has_general_pattern or any(_names(pattern, route) for pattern in only)
-        if is_selected and not declarations.is_optional(each.caller, each.target, ""):
-            yield route
+        if not declarations.is_optional(each.caller, each.target, ""):
+            yield f"{each.caller} to {each.target}"
+
+
+def _names_only_routes(only: Sequence[str], cells: Sequence[Cell], gaps: Sequence[Gap]) -> bool:
+    """A pattern such as `response lost` asks for that fault on every route, also on one that has no rows."""
+    routes = {cell.row.route if cell.row.caller else cell.describe() for cell in cells}
+    routes |= {gap.route for gap in gaps}
+    return bool(only) and all(any(_names(pattern, route) for route in routes) for pattern in only)
 
 
 def _names(pattern: str, route: str) -> bool:

@@ -155,7 +155,9 @@ class IdleFaults:
         if isinstance(fault.command, model.Disk):
             return f"{subject} affected no I/O: no server that it names called fsync while it was active"
         if fault.kind == "loss":
-            return f"{subject} dropped nothing; it applies only to UDP, so use partition or latency for TCP"
+            return (
+                f"{subject} dropped nothing; in real time it applies only to UDP, so use partition or latency for TCP"
+            )
         if CLIENT in fault.targets:
             return f"{subject} affected no traffic; {CLIENT_ADVICE}"
         return f"{subject} affected no traffic between servers; {suggest_client_fault(fault.text, fault.targets)}"

@@ -19,6 +19,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.server_file.model import Check
 from cluster.telemetry.event_types.traffic import PHASE_FINISHING, PhaseChanged
 from cluster.telemetry.events import CheckStatusChanged
+from cluster.user_systems.application.declarations import quote_optional
 from cluster.user_systems.application.habits import Roles
 from cluster.user_systems.application.recovery import WAIT_MAX_US, choose_time_to_recover_us
 from cluster.user_systems.application.work import WorkTally
@@ -56,23 +57,30 @@ class ApplicationChecks:
         self._list_links = list_links
         self._tally = tally
         self._slow_monitors = slow_monitors
-        self._sent_before_work = Counter[str]()
+        self._traffic_before_work = Counter[str]()
 
-    def _count_sent(self) -> Counter[str]:
+    def _count_traffic(self) -> Counter[str]:
+        """Count both directions, because a collector of logs serves its callers without ever responding."""
         counts = Counter[str]()
         for link in self._list_links():
-            counts[link.source] += link.reads if link.target in (CLIENT, *self._spec.nodes) else 0
+            if link.target in (CLIENT, *self._spec.nodes):
+                counts[link.source] += link.reads
+                counts[link.target] += link.reads
         return counts
 
-    def _warn_of_unused_servers(self) -> None:
+    def _report_unused_servers(self) -> None:
         """A check of a database that the application has never reached passes all too easily."""
-        sent = self._count_sent() - self._sent_before_work
-        # A collector of logs serves its callers without ever responding.
-        collectors = self._tally.list_one_way_targets()
+        traffic = self._count_traffic() - self._traffic_before_work
+        options = self._spec.options
+        # A table names such a server itself, and a run without faults does not claim to have tested anything.
+        is_untested = options.observes_recovery and not options.is_cell and self._tally.faults.has_begun
+        kind = ProblemKind.BYPASS if is_untested else ProblemKind.WARNING
+        used = {server.group for server in self._spec.servers if traffic[server.node]}
         for server in self._spec.servers:
-            if server.proxied and not sent[server.node] and server.group not in collectors:
-                text = f"{server.name} served no request during the work; check that programs connect to its proxy port"
-                self._outbox.report_problem("", f"unused {server.name}", text, ProblemKind.WARNING)
+            if server.proxied and not (server.group in used or server.is_driver or server.is_optional):
+                advice = f"make programs connect to its proxy port or, if they need not, {quote_optional(server.group)}"
+                text = f"{server.group} served no request during the work; {advice}"
+                self._outbox.report_problem("", f"unused {server.group}", text, kind)
 
     async def run_first(self) -> None:
         """Report the first check that fails as an error in the file."""
@@ -87,7 +95,7 @@ class ApplicationChecks:
                 self._outbox.report_problem("", check.name, text, ProblemKind.MISCONFIGURED)
                 return
             self._outbox.emit(CheckStatusChanged(self._clock.machine_us, check.name, OK, "", checked_count=0))
-        self._sent_before_work = self._count_sent()
+        self._traffic_before_work = self._count_traffic()
         self._tally.is_counting = True
 
     async def run_last(self) -> None:
@@ -95,7 +103,7 @@ class ApplicationChecks:
             return
         await asyncio.sleep(_DRAIN_S)
         self._tally.is_counting = False
-        self._warn_of_unused_servers()
+        self._report_unused_servers()
         began_s = {}
         # The checks that wait come first, so that the others also see what the application does while it catches up.
         for check in (each for each in self._spec.checks if each.within_us):

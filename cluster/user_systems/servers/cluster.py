@@ -188,7 +188,7 @@ class ServerCluster:
         await self._checks.run_first()
 
     async def finish(self, running: Container[NodeId]) -> None:
-        """Warn about each server that does not work again, and run the checks. The caller updates `running`."""
+        """Report each server that does not work again, and run the checks. The caller updates `running`."""
 
         async def check(node: NodeId) -> None:
             await self.monitors[node].check_recovery(partial(self.workload.try_read, node), lambda: node in running)

@@ -32,6 +32,7 @@ ROLE_INTERVAL_S: Final = 0.25
 _MEMBERS_COMMAND_INTERVAL_S = 0.5  # starting a program costs far more than a request
 _READY_INTERVAL_S = 0.05
 _RESPONSE_CHARS_MAX = 300  # how much of a probe's response a warning quotes
+_SLOW_ADVICE = "if it is only slow, raise ready_timeout"
 
 
 class ServerMonitor:
@@ -136,7 +137,7 @@ class ServerMonitor:
     async def check_recovery(
         self, try_read: Callable[[], Awaitable[str | None]], is_running: Callable[[], bool]
     ) -> None:
-        """Warn unless the server works again within the time that it may take to start. All faults must have ended.
+        """Report a server that does not work again within the time that it may take to start. All faults have ended.
 
         `try_read` is the workload's method for this server. An exit or an overdue start has its own report.
         """
@@ -151,8 +152,8 @@ class ServerMonitor:
                     return
                 if self._clock.lab_us >= deadline_us:
                     wait = f"{timeout_us / SECOND:g} s after the run ended"
-                    text = f"{self._server.name} never recovered: {wait}, {reason}"
-                    self._outbox.report_problem(self._server.node, "recovery", text, ProblemKind.WARNING)
+                    text = f"{self._server.name} never recovered: {wait}, {reason}; {_SLOW_ADVICE}"
+                    self._outbox.report_problem(self._server.node, "recovery", text, ProblemKind.UNRECOVERED)
                     return
             await asyncio.sleep(ROLE_INTERVAL_S)
 

@@ -47,7 +47,8 @@ async def check_recovery(monkeypatch, read_errors, **probe_errors):
     ],
 )
 async def test_server_must_work_again_before_the_deadline(monkeypatch, read_errors, probe_errors, reason):
-    expected = [f"db never recovered: 2 s after the run ended, {reason}"] if reason else []
+    text = f"db never recovered: 2 s after the run ended, {reason}; if it is only slow, raise ready_timeout"
+    expected = [text] if reason else []
     assert await check_recovery(monkeypatch, read_errors, **probe_errors) == expected
 
 
