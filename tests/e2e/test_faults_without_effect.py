@@ -68,10 +68,10 @@ async def test_link_fault_has_an_effect_once_its_receiver_restarts(labs):
     assert await heal_and_check_effect(lab, fault)
 
 
-def test_fault_without_effect_is_a_warning_in_the_report(runtime):
+def test_fault_without_effect_makes_the_run_vacuous(runtime):
     arguments = ("live", "--headless", "-n", "3", "--for", "1s", "--json", "--script", "-")
     done = faultline(runtime, *arguments, stdin=b"at 0 crash n3\nat 0 latency n2 > n3 5ms for 500ms")
-    assert done.returncode == 0, done.stderr
+    assert done.returncode == 3, done.stderr
     assert faults_without_effect(json.loads(done.stdout)) == ["latency n2 > n3 5ms for 500ms"]
 
 

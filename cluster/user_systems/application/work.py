@@ -293,6 +293,9 @@ class WorkTally:
         kinds = (kind.counts for kind in self._kinds.values() if kind.counts.is_from_driver)
         return sum(kind.succeeded for kind in select_telling(kinds))
 
+    def list_targets(self) -> set[str]:
+        return {kind.counts.target for kind in self._kinds.values()}
+
     def summarize(self, now_us: Micros) -> Work:
         kinds = list(self._kinds.values())
         working = [kind for kind in kinds if kind.counts.is_work] or kinds

@@ -76,6 +76,7 @@ class ApplicationChecks:
         is_untested = options.observes_recovery and not options.is_cell and self._tally.faults.has_begun
         kind = ProblemKind.BYPASS if is_untested else ProblemKind.WARNING
         used = {server.group for server in self._spec.servers if traffic[server.node]}
+        used |= self._tally.list_targets()  # a fault may have lost the only request
         for server in self._spec.servers:
             if server.proxied and not (server.group in used or server.is_driver or server.is_optional):
                 advice = f"make programs connect to its proxy port or, if they need not, {quote_optional(server.group)}"
@@ -195,9 +196,9 @@ class ApplicationChecks:
                 history.append((now_s() - began_s, attempt.output))
             if attempt.state == OK or is_last:
                 break
-            sent = self._count_sent()
+            sent = self._count_traffic()
             await asyncio.sleep(max(0, min(interval_s, deadline_s - now_s())))
-            if self._count_sent() != sent:
+            if self._count_traffic() != sent:
                 deadline_s = min(limit_s, now_s() + quiet_s)
             interval_s = min(2 * interval_s, interval_max_s)
         if attempt.output is None:

@@ -48,7 +48,7 @@ def sim(tmp_path, capsys):
 )
 def test_sim_reports_faults_without_effect(sim, script, expected):
     code, out = sim(script, "--seeds", "0", "--set", "interval=100ms", "--json")
-    assert code == 0
+    assert (code, json.loads(out)["verdict"]) == ((3, "vacuous") if expected else (0, "good"))
     assert faults_without_effect(json.loads(out)) == sorted(expected)
 
 

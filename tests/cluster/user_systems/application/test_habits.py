@@ -84,9 +84,9 @@ def test_cell_outlasts_its_fault_by_the_length_of_the_baseline():
     assert end(strike(work), work) in [("", 12), ("", 13)]
 
 
-def test_run_without_a_difference_needs_no_wait_and_no_control():
+def test_run_without_a_difference_ends_after_its_trial_and_needs_no_control():
     stage = run_until_fault(work)
-    assert (end(stage, work, control=work), stage.control_count, stage.ending.notes) == (("", 2), 0, [])
+    assert (end(stage, work, control=work), stage.control_count, stage.ending.notes) == (("", 11), 0, [])
 
 
 def test_many_rare_kinds_need_not_be_seen_at_once():
@@ -98,7 +98,7 @@ def test_many_rare_kinds_need_not_be_seen_at_once():
     stage = run_until_fault(browse, rounds=40)
     result, waited_s = end(stage, browse, control=browse)
     assert (result, stage.control_count) == ("", 0)
-    assert waited_s <= 5
+    assert waited_s <= 15  # the trial, and one round of all kinds
 
 
 # ---- workers ---------------------------------------------------------------------------------------------------------
@@ -212,8 +212,9 @@ def test_worker_that_dies_without_any_fault_was_stuck_too():
     assert end(stage, act, control=act)[0].startswith("violation: worker was stuck")
 
 
+@pytest.mark.parametrize("is_cell", [False, True])
 @pytest.mark.parametrize(("slow_s", "is_changed"), [(30, False), (1_000, True)])
-def test_worker_must_regain_its_rate(slow_s, is_changed):
+def test_worker_must_regain_its_rate(slow_s, is_changed, is_cell):
     turns = itertools.cycle((True, False))
 
     def act(stage):
@@ -221,8 +222,42 @@ def test_worker_must_regain_its_rate(slow_s, is_changed):
         if next(turns) or stage.since_fault_s > slow_s:
             do_job(stage)
 
-    result, _ = end(strike(order_and_charge), act, control=order_and_charge)
+    stage = strike(order_and_charge) if is_cell else run_until_fault(order_and_charge)
+    result, _ = end(stage, act, control=order_and_charge)
     assert ("still does only about 50% as much work" in result, bool(result)) == (is_changed, is_changed)
+
+
+def test_worker_may_become_slower_if_it_does_so_without_faults():
+    def act(stage):
+        order(stage)
+        if stage.now_us < 6 * SECOND or stage.now_us // (SECOND // 2) % 2:
+            do_job(stage)
+
+    stage = run_until_fault(act)
+    assert (end(stage, act, control=act)[0], stage.control_count) == ("", 1)
+
+
+@pytest.mark.parametrize("works_after_restart", [False, True])
+def test_worker_that_only_sends_heartbeats_was_stuck_if_a_restart_helps(works_after_restart):
+    def beat(stage):
+        stage.http("PUT /lease", 200, source=WORKER)
+
+    def act(stage):
+        beat(stage)
+        order_and_charge(stage)
+
+    def hang(stage):
+        beat(stage)
+        (die_until_restarted if works_after_restart else order)(stage)
+
+    result, _ = end(strike(act), hang)
+    assert result.startswith("violation: worker was stuck" if works_after_restart else "90 s after the last fault")
+
+
+def test_leak_that_shows_nine_seconds_after_the_fault_is_found_without_a_baseline():
+    stage = run_until_fault(order)
+    result, _ = end(stage, lambda stage: order(stage, 201 if stage.since_fault_s < 9 else 500), control=order)
+    assert result.startswith("violation: `POST /orders`")
 
 
 # ---- kinds of request that are no longer sent ------------------------------------------------------------------------
@@ -262,7 +297,7 @@ def test_control_run_shows_whether_a_request_ends_by_itself(control_until_s, is_
 
     stage = run_until_fault(serve)
     result, waited_s = end(stage, order, control)
-    assert (bool(result), waited_s < 20, stage.control_count) == (is_changed, not is_changed, 1)
+    assert (bool(result), waited_s < 30, stage.control_count) == (is_changed, not is_changed, 1)
 
 
 # ---- answers ---------------------------------------------------------------------------------------------------------
