@@ -15,6 +15,7 @@ from cluster.telemetry.view import ClusterView
 # Values of `RunWarning.code` that several modules use.
 FAULT_WITHOUT_EFFECT: Final = "fault_without_effect"
 INCOMPLETE_FILE: Final = "incomplete_file"
+UNUSED_SERVER: Final = "unused_server"
 
 FAULTS_LISTED_MAX: Final = 20
 _DISTINCT_FAULTS_MAX: Final = 10_000

@@ -62,3 +62,7 @@ class DeadThreads:
 
     def find_unexpected(self) -> DeadThread | None:
         return next((each for each in self.list_deaths() if each.is_unexpected), None)
+
+    def find_last(self) -> DeadThread | None:
+        """If a run ends unlike it began, a death is the likeliest cause, even if it was only of a fault's symptom."""
+        return next(reversed(self.list_deaths()), None)

@@ -26,6 +26,9 @@ def describe_dead_kind(
     failure = StoryLine(status.at_us, "check", nodes, text, is_wrong=True, is_final=True)
     headline = f"The application did not recover: {kind.shape} keeps failing."
     lines = (success, *_quote_error(records, stalled.nodes[1], stalled.succeeded_us), failure)
+    if stalled.is_partial:
+        headline = f"The application only partly recovered: {kind.shape} keeps failing at times."
+        lines = lines[1:]
     return FailureStory(status.check_name, headline, lines, advise_on_outage(status))
 
 
@@ -36,6 +39,8 @@ def describe_stuck_worker(
     success = StoryLine(since_us, "state", nodes, f"{worker} works for the last time")
     wait = _describe_wait(records, view, status, since_us)
     text = f"{worker} is still stuck {wait}, but works again once it is restarted"
+    if status.detail and status.detail.is_driver:
+        text = f"{worker} still does no work {wait}, and awaits no response; without faults, it goes on"
     failure = StoryLine(status.at_us, "check", nodes, text, is_wrong=True, is_final=True)
     headline = f"{worker} got stuck: its process stayed up, but it did no more work."
     lines = (success, *_quote_error(records, worker, since_us), failure)

@@ -44,6 +44,8 @@ class Activity(msgspec.Struct, kw_only=True):
         failed_us: When such a request failed last, or 0.
         before: What `latest` was when the first fault began.
         successes_before, successes_after: How many came before the first fault, and how many since the last one.
+        failures_after: The failures of requests that were sent after the last fault.
+        may_be_waiting: Whether any request of `caller` has no result yet. In undecoded traffic, that can always be so.
         usual: The first good answer that has recurred, or else the only one before the first fault, or "".
         new_writes, tasks: Of a table, see `NewWork`.
     """
@@ -61,6 +63,8 @@ class Activity(msgspec.Struct, kw_only=True):
     before: tuple[str, ...] = ()
     successes_before: int = 0
     successes_after: int = 0
+    failures_after: int = 0
+    may_be_waiting: bool = False
     usual: str = ""
     new_writes: int = 0
     tasks: int = 0
@@ -73,6 +77,9 @@ class Activity(msgspec.Struct, kw_only=True):
     def has_ended_in_error(self) -> bool:
         """Whether its last request has failed, or is still waiting."""
         return self.answers.last_us < self.tries.last_us
+
+    def describe_failure_share(self) -> str:
+        return f"{self.failures_after:,} of {self.failures_after + self.successes_after:,} times"
 
 
 class Habit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

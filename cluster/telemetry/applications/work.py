@@ -96,6 +96,7 @@ class StalledKind(msgspec.Struct, frozen=True, kw_only=True):
         waiting_since_us: When the oldest request that should have a response by now was sent, or 0.
         is_polling: Whether a blocking read is still waiting, or has merely timed out.
         poll_timeouts: Its timeouts, if it only looks like a long poll.
+        is_partial: Whether some of its requests do succeed, as when only one ID fails. `error` then has the counts.
     """
 
     kind: RequestKind
@@ -109,6 +110,7 @@ class StalledKind(msgspec.Struct, frozen=True, kw_only=True):
     waiting_since_us: Micros = 0
     is_polling: bool = False
     poll_timeouts: int = 0
+    is_partial: bool = False
 
 
 class FailingKind(msgspec.Struct, frozen=True, kw_only=True):

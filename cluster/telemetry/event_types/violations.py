@@ -29,6 +29,7 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
         stalled: For an application that never recovered, the kind of request that kept failing.
         expected: For a missed expectation that `why` can explain, one of the constants above.
         stuck_since_us: For a worker that works again only after a restart, when it last did before.
+        is_driver: Whether the stuck program is a driver, which is not restarted.
     """
 
     nodes: tuple[NodeId, ...] = ()
@@ -43,3 +44,4 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
     stalled: StalledKind | None = None
     expected: str = ""
     stuck_since_us: Micros = 0
+    is_driver: bool = False

@@ -26,6 +26,7 @@ class CellResult(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         exited: The drivers that the fault has made exit, and that were restarted.
         is_changed: Whether the `reason` is that the cell has ended unlike the baseline.
+        clue: A likely cause of that change, or "".
         dropped: The kinds of request that it then no longer sends.
     """
 
@@ -35,6 +36,7 @@ class CellResult(msgspec.Struct, frozen=True, kw_only=True):
     exited: tuple[str, ...] = ()
     dropped: tuple[str, ...] = ()
     is_changed: bool = False
+    clue: str = ""
     notes: tuple[str, ...] = ()
 
 
@@ -82,6 +84,9 @@ def judge_run(file: ServerFile, run: Run) -> CellResult:
     if (status := run.unrecovered) and status.evidence == verdict.reason:
         dropped = status.detail.values if status.detail else ()
         result = replace(result, is_changed=True, dropped=tuple(filter(None, dropped)))
+        if death := run.records.dead_threads.find_last():
+            name = next((each.name for each in file.servers if each.node == death.node), death.node)
+            result = replace(result, clue=death._replace(node=name).describe())
     return result
 
 

@@ -123,6 +123,7 @@ class Gap(msgspec.Struct, frozen=True):
 
     route: str
     reason: str
+    is_unused: bool = False
 
     def is_selected_by(self, pattern: str) -> bool:
         return Pattern(pattern).matches_shapes([self.route])
@@ -385,7 +386,9 @@ class _Planner:
         for server in self._servers.values():
             if server.proxied and not (server.group in used or server.is_driver or server.is_optional):
                 advice = f"make the drivers' requests reach it or, if they need not, {quote_optional(server.group)}"
-                yield Gap(f"the application to {server.group}", f"{server.group} was given no work; {advice}")
+                yield Gap(
+                    f"the application to {server.group}", f"{server.group} was given no work; {advice}", is_unused=True
+                )
 
     def _list_unseen_traffic(self) -> Iterator[Gap]:
         suites = {server.group for server in self._servers.values() if server.is_suite}

@@ -12,6 +12,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.failure_story.builder import build_failure_story
 from cluster.failure_story.diagnosis import Cause, Diagnosis
+from cluster.reports.skips import UNUSED_SERVER
 from cluster.server_file.model import ServerFile
 from cluster.sim.sweep.engines import Chunk, Engine
 from cluster.telemetry.applications.work import Work
@@ -25,6 +26,7 @@ from cluster.user_systems.app_cells.story import CellStory, Line, tell_story
 from cluster.user_systems.app_cells.table import Failure, Table
 from cluster.user_systems.application.ending import SETTLE_US
 from cluster.user_systems.application.habits import learn_habits
+from cluster.user_systems.checking.checkers import NO_CHECK_NOTE
 
 WORK_US: Final[Micros] = 10 * SECOND  # a task that runs every 5 s is seen, and one request a second is enough work
 PAUSE_US: Final[Micros] = 35 * SECOND  # just over the commonest lease
@@ -103,14 +105,16 @@ class TableSweep:
         """Return the baseline, or None if it has stopped the table."""
         table = self.table
         baseline = self._runner.run_baseline(self._options.work_us)
-        table.remarks += baseline.records.result.notes
+        table.remarks += [note for note in baseline.records.result.notes if note != NO_CHECK_NOTE]  # under "not tried"
         table.unseen = baseline.unseen
         table.stop = self._judge_baseline(baseline)
         # The warning about that exit would repeat the story, and in real time name a log that has been deleted.
         exited = table.exit_log.program.node if table.exit_log else None
         evidence = {status.evidence for status in baseline.records.violations.values()}
         warnings = (each for each in baseline.records.result.warnings if each.text not in evidence)
-        table.remarks += [warning.text for warning in warnings if warning.node != exited]
+        table.remarks += [
+            warning.text for warning in warnings if warning.node != exited and warning.code != UNUSED_SERVER
+        ]
         if table.stop:
             return None
         table.plan = build_plan(table.file, baseline, self._options.pause_us, self._options.only)

@@ -109,6 +109,9 @@ class Table:
         faults = format_count(len(self.cells), "fault")
         if unknown := self.list_cells("unknown"):
             yield Finding(FindingKind.UNEXPLAINED, self._describe_unknown(unknown, faults))
+        for gap in self.plan.gaps:
+            if gap.is_unused:
+                yield Finding(FindingKind.UNTESTED, f"no check failed in {faults}, but {gap.reason}")
         for route in [*(gap.route for gap in self.plan.gaps), *self.plan.bypassed]:
             advice = "to test only the rest, select its routes with --only"
             reason = f"no check failed in {faults}, but the traffic from {route} was not tried; {advice}"

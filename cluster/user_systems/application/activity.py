@@ -1,6 +1,6 @@
 """`ActivityTally`: keeps the `Activity` of each kind of real request, and of each table that sends any."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from copy import copy
 from typing import Final
 
@@ -71,6 +71,7 @@ class ActivityTally:
             activity.latest = (*activity.latest, answer)[-RECURRING_MIN:]
             if outcome == "failed":
                 activity.failed_us = now_us
+                activity.failures_after += 1
             if answer not in activity.paces:
                 if len(activity.paces) >= STATUSES_MAX:
                     continue
@@ -90,11 +91,18 @@ class ActivityTally:
             activity.latest = ()
             activity.failed_us = 0
             activity.successes_after = 0
+            activity.failures_after = 0
 
     def summarize(
-        self, waiting: Iterable[RequestKind], new_work: Mapping[str, NewWork], now_us: Micros
+        self,
+        waiting: Iterable[RequestKind],
+        waiting_tables: Container[str],
+        new_work: Mapping[str, NewWork],
+        now_us: Micros,
     ) -> tuple[Activity, ...]:
         """`waiting` has the kinds of the blocking reads that have no response yet."""
+        for activity in self._activities.values():
+            activity.may_be_waiting = activity.caller in waiting_tables
         for kind in waiting:
             for activity in self._find(kind):
                 self._extend(activity.tries, now_us)

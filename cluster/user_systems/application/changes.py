@@ -253,9 +253,13 @@ class Comparison:
             return None
         subject = habit.describe() if habit.shape else f"a request of {habit.caller}"
         got = join_words(failures, "or")
-        text = f"{self._when}, {subject} still gets {got} at times ({self._otherwise}, it never did)"
+        share = activity.describe_failure_share()
+        text = f"{self._when}, {subject} still gets {got}, {share} ({self._otherwise}, it never did)"
         remedy = f"if that is correct, {quote_expected(self._find_target(habit, failures), failures)}"
-        return Change(Symptom.FLAKY, habit, text, remedy, self._moment.began_us, answers=tuple(failures))
+        is_proof = habit.is_driver and bool(habit.shape) and habit.is_lasting and self._faults.has_begun
+        return Change(
+            Symptom.FLAKY, habit, text, remedy, self._moment.began_us, answers=tuple(failures), is_outage=is_proof
+        )
 
     def _count_relapses(self, habit: Habit) -> int:
         kinds = (kind for kind in self._moment.work.kinds if kind.caller == habit.caller)
@@ -274,9 +278,7 @@ class Comparison:
         if (habit.is_endless or habit.exits) and not self._has_exited(habit):
             if self._is_current(max(since_us, accepted_us), habit):
                 return None
-            text = f"{self._when}, {name} still gets no response, or sends no request"
-            remedy = "if it waits for a response, give it a timeout, and if its work is done, let it exit"
-            return Change(Symptom.SILENT_DRIVER, habit, text, remedy, since_us)
+            return self._describe_silent_driver(habit, activity)
         if self._is_cut_short(habit, activity) and accepted_us < activity.tries.last_us:
             text = f"{name} gave up before recovery was seen"
             remedy = "let it continue after an error"
@@ -287,6 +289,21 @@ class Comparison:
             text = f"{name} had finished when the fault ended, so recovery was not seen"
             return Change(Symptom.GAVE_UP, habit, text, "let it work for longer", since_us)
         return None
+
+    def _describe_silent_driver(self, habit: Habit, activity: Activity) -> Change:
+        name = habit.caller
+        since_us = activity.answers.last_us
+        is_still_trying = activity.has_ended_in_error and self._is_current(activity.tries.last_us, habit)
+        if activity.may_be_waiting or is_still_trying:
+            text = f"{self._when}, {name} still gets no response"
+            remedy = "give its requests a timeout, and let it continue after errors, so that an outage is proven"
+            return Change(Symptom.SILENT_DRIVER, habit, text, remedy, since_us)
+        # A driver may stay up after a fixed time, or after a fixed number of requests. This one has reached neither.
+        has_work_left = activity.tries.count < habit.tries and activity.tries.span_us + habit.rest_us < habit.span_us
+        is_proof = has_work_left and habit.is_lasting and name not in self._roles.listeners
+        text = f"{self._when}, {name} still does no work"
+        remedy = "if its work is done, let it exit"
+        return Change(Symptom.SILENT_DRIVER, habit, text, remedy, since_us, is_outage=is_proof)
 
     def _is_cut_short(self, habit: Habit, activity: Activity) -> bool:
         """A driver may work for a fixed time, or send a fixed number of requests."""

@@ -39,6 +39,7 @@ class Roles:
         self.drivers = {server.group for server in servers if server.is_driver}
         called = {kind.target for kind in work.kinds if kind.is_work and kind.caller != kind.target}
         self.workers = {server.group for server in servers if not server.is_driver} - called
+        self.listeners = {server.group for server in servers if server.ports}  # these may be awaiting a webhook
         # A suite has assertions of its own, and often provokes errors on purpose.
         self._judged = {server.group for server in servers if not server.is_suite}
         self._work = work

@@ -234,14 +234,25 @@ class RecoveryObservation:
         if change is None:
             return None
         habit = change.habit
+        if change.symptom is Symptom.SILENT_DRIVER:
+            detail = ViolationDetail(stuck_since_us=change.since_us, is_driver=True)
+            text = f"{change.text}, although it goes on without faults"
+            return Problem(self._find_node(habit.caller), ProblemKind.DEAD, text, detail=detail)
         kind = next(each for each in self._work.kinds if (each.caller, each.target, each.shape) == habit.key)
         error = join_words(change.answers, "or")
         if change.symptom is Symptom.ANSWERED and habit.usual:
             error += f", instead of {habit.usual}"
-        nodes = (self._find_node(habit.caller), self._find_node(habit.target))
-        stalled = StalledKind(kind=kind, nodes=nodes, succeeded_us=change.since_us, interval_us=0, error=error)
         wait = format_wait(self._now_us - self._faults.to_lab_us(change.since_us))
         text = f"{habit.describe()} has not succeeded for {wait}: it gets {error}"
+        is_partial = change.symptom is Symptom.FLAKY
+        if is_partial:
+            activity = next(each for each in self._work.activities if each.key == habit.key)
+            error += f", {activity.describe_failure_share()}"
+            text = change.text
+        nodes = (self._find_node(habit.caller), self._find_node(habit.target))
+        stalled = StalledKind(
+            kind=kind, nodes=nodes, succeeded_us=change.since_us, interval_us=0, error=error, is_partial=is_partial
+        )
         detail = ViolationDetail(stalled=stalled, hint="" if change.symptom is Symptom.FAILING else change.remedy)
         return Problem(nodes[1], ProblemKind.DEAD, text, detail=detail)
 

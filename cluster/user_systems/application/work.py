@@ -304,11 +304,12 @@ class WorkTally:
             strikes.append(replace(struck, is_empty_poll=attempt.is_empty and attempt.is_poll))
         standbys = [] if self._is_repro_13 else list_standbys(kinds)
         waiting = [kind.counts for kind in kinds if kind.waiting and kind.blocks != "no"]
+        waiting_tables = {kind.counts.caller for kind in kinds if kind.waiting or kind.counts.purpose == "undecoded"}
         return Work(
             kinds=tuple(kind.copy_counts() for kind in kinds),
             strikes=tuple(dict.fromkeys(strikes)),
             stalled=list_stalled(kinds, standbys, now_us) if self.faults.has_begun else (),
-            activities=self._activities.summarize(waiting, self._new_work, now_us),
+            activities=self._activities.summarize(waiting, waiting_tables, self._new_work, now_us),
             has_faults=self.faults.has_begun,
             has_met_fault=any(kind.has_met_fault for kind in working),
         )

@@ -67,6 +67,7 @@ from cluster.user_systems.targets import kind_of
 
 AVAILABILITY: Final = "availability"  # optional; violated if too small a share of the operations succeeds
 
+NO_CHECK_NOTE = "the file has no [check.NAME], so only exits and recovery were checked"
 _SHARD_ADVICE = "; check that only a leader matches role.leader, or set role.shard if each leads its own shard"
 _WITNESS_LINES_MAX = 60  # a witness is the part of the history that proves a violation
 
@@ -221,11 +222,20 @@ class UserNodeCheckers(Checkers):
 
     def report_problem(self, problem: Problem) -> None:
         """Log a node's misbehavior. If its kind has a check, mark that check violated."""
-        self._problems.report(problem, is_final=self._is_finishing)
+        # `faultline app` names an unused server itself, and a run without faults does not claim to test anything.
+        is_tested = self._options.observes_recovery and self._faults.has_begun and not self._options.is_cell
+        if problem.kind is ProblemKind.UNUSED and is_tested:
+            self.effects.unused_servers[problem.code] = problem.text
+        else:
+            self._problems.report(problem, is_final=self._is_finishing)
 
     @property
     def is_violated(self) -> bool:
         return any(state == VIOLATED for state, _, _ in self._statuses.values())
+
+    @property
+    def is_unrecovered(self) -> bool:
+        return self._problems.unrecovered is not None
 
     @property
     def has_oddity(self) -> bool:
@@ -317,7 +327,7 @@ class UserNodeCheckers(Checkers):
             result = omit_message_ids(self._add_revision_witness(result))
         if (omitted := len(result.witness) - _WITNESS_LINES_MAX) > 0:
             notes = [*notes, f"the witness omits its last {omitted} rows; `faultline check` of a recording shows all"]
-        is_decided = self.is_violated or self._problems.unrecovered is not None  # an outage explains a lack of work
+        is_decided = self.is_violated or self.is_unrecovered  # an outage explains a lack of work
         vacuity, application_notes = self.application.assess(self._traffic, is_violated=is_decided)
         if vacuity is None and not is_decided:
             vacuity = self._find_vacuity(result, election_failure)
@@ -402,8 +412,10 @@ class UserNodeCheckers(Checkers):
         notes += self._missed_clients.describe_unconfirmed()
         notes += self._traffic.state_notes
         notes += self.application.exits.list_notes()
-        if not (self._options.workload or self._kind.checks):
+        if not (self._options.workload or self._kind.is_application):
             notes.append("no workload ran, so no client history was checked")
+        elif not (self._options.workload or self._kind.checks):
+            notes.append(NO_CHECK_NOTE)
         notes += self.effects.list_notes()
         is_down_since_fault = self.recovery.healed_us and self.recovery.downtime_us
         if not is_down_since_fault:  # otherwise a lower rate would not help

@@ -37,6 +37,7 @@ class FaultEffects:
         self.were_messages_manipulated = False
         self.were_requests_blocked = False
         self.has_clock_fault = False
+        self.unused_servers: dict[str, str] = {}  # by the name of their table, with the text for the report
 
     def record_began(self, event: FaultBegan) -> None:
         self._has_nemesis_acted |= event.by == NEMESIS
@@ -79,10 +80,11 @@ class FaultEffects:
         return reason
 
     def index_requested(self) -> dict[str, str]:
-        """See `IdleFaults.index_requested`. Message nodes that never contact each other are immune to link faults."""
-        if self._kind.has_messages and not self._traffic.node_messages:
+        """Like `IdleFaults.index_requested`, with an entry for each table of servers, so that a sweep pools those."""
+        if self._kind.has_messages and not self._traffic.node_messages:  # such nodes are immune to link faults
             return {}
-        return self._idle_faults.index_requested()
+        tables = {f"[{each.group}]": self.unused_servers.get(each.group, "") for each in self._kind.servers}
+        return self._idle_faults.index_requested() | tables
 
     def _describe_idle_partition(self) -> str:
         number = self._partitions.find_without_drops(self._traffic.drops_by_fault)

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.core.types import Micros
 from cluster.lab.supervisor.checkers import Publish
-from cluster.reports.skips import INCOMPLETE_FILE
+from cluster.reports.skips import INCOMPLETE_FILE, UNUSED_SERVER
 from cluster.telemetry.display.check_names import NO_CRASHES
 from cluster.telemetry.event_types.reported_state import StateViolated
 from cluster.telemetry.event_types.run_results import WarningGroup
@@ -29,6 +29,7 @@ _CHECK_BY_PROBLEM_KIND = {
     ProblemKind.CRASH: NO_CRASHES,
     ProblemKind.DEAD: RECOVERY,
 }
+_WARNING_CODES = {ProblemKind.INCOMPLETE_FILE: INCOMPLETE_FILE, ProblemKind.UNUSED: UNUSED_SERVER}
 _WARNINGS_MAX = 200  # of different kinds
 
 
@@ -86,7 +87,7 @@ class ProblemLog:
         now = self._read_time_us()
         key = (problem.node, problem.code or text)
         if key in self.warnings or len(self.warnings) < _WARNINGS_MAX or is_final:
-            code = INCOMPLETE_FILE if problem.kind is ProblemKind.INCOMPLETE_FILE else ""
+            code = _WARNING_CODES.get(problem.kind, "")
             earlier = self.warnings.get(key) or WarningGroup(now, problem.node, text[:LINE_CHARS_MAX], 0, code)
             self.warnings[key] = replace(earlier, count=earlier.count + 1 + problem.suppressed)
         if problem.suppressed:

@@ -231,7 +231,8 @@ class ProblemKind(StrEnum):
     CRASH = "crash"  # fails the `no crashes` check of servers
     DEAD = "dead"  # fails the `recovery` check
     UNRECOVERED = "unrecovered"  # recovery was not seen, but nothing proves an outage; the `recovery` check is unknown
-    BYPASS = "bypass"  # programs evade a partition, or never reach a proxy; the run proves nothing
+    BYPASS = "bypass"  # servers connect directly and so evade a partition; the run proves nothing
+    UNUSED = "unused"  # the table of servers that its `code` names got no traffic during an application's work
 
 
 class Problem(msgspec.Struct, frozen=True, array_like=True, tag=True):

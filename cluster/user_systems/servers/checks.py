@@ -71,17 +71,13 @@ class ApplicationChecks:
     def _report_unused_servers(self) -> None:
         """A check of a database that the application has never reached passes all too easily."""
         traffic = self._count_traffic() - self._traffic_before_work
-        options = self._spec.options
-        # A table names such a server itself, and a run without faults does not claim to have tested anything.
-        is_untested = options.observes_recovery and not options.is_cell and self._tally.faults.has_begun
-        kind = ProblemKind.BYPASS if is_untested else ProblemKind.WARNING
         used = {server.group for server in self._spec.servers if traffic[server.node]}
         used |= self._tally.list_targets()  # a fault may have lost the only request
         for server in self._spec.servers:
             if server.proxied and not (server.group in used or server.is_driver or server.is_optional):
                 advice = f"make programs connect to its proxy port or, if they need not, {quote_optional(server.group)}"
                 text = f"{server.group} served no request during the work; {advice}"
-                self._outbox.report_problem("", f"unused {server.group}", text, kind)
+                self._outbox.report_problem("", server.group, text, ProblemKind.UNUSED)
 
     async def run_first(self) -> None:
         """Report the first check that fails as an error in the file."""

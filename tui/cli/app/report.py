@@ -79,6 +79,8 @@ def _list_next_steps(table: Table, commands: Commands, page: str) -> Iterator[Ro
         if failure.repro:
             yield "debug", commands.format_debug(failure.repro)
         yield "repeat", commands.format_again(failure.example)
+    for cell in [] if table.failures else table.list_cells("unknown")[:1]:
+        yield "repeat", commands.format_again(cell)
 
 
 class _Report:
@@ -167,6 +169,8 @@ class _Report:
                 names = [f"{names[0]}, and {len(names) - 1} more"]
             for name in names:
                 yield from self._hang("      ", "", name)
+            if clue := self._table.results[cells[0]].clue:
+                yield from self._hang("      ", "", f"Probably a bug: {clue}")
         if len(groups) > len(shown):
             yield f"    {len(groups) - len(shown)} more reasons are on the page, and in --details"
 

@@ -21,9 +21,9 @@ from cluster.text.durations import format_duration
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count, pluralize
 from cluster.text.plaintext import mask_controls
-from cluster.user_systems.sim.run.outcome import Extension, ProgramOutcome
+from cluster.user_systems.sim.run.outcome import DEAD_THREAD_NOTE, Extension, ProgramOutcome
 from cluster.user_systems.sim.search.determinism import Divergence
-from cluster.user_systems.sim.search.report import ProgramReport, Replay, format_faults
+from cluster.user_systems.sim.search.report import INCONCLUSIVE, ProgramReport, Replay, format_faults
 from cluster.user_systems.sim.search.stories import build_group_story, group_by_seed
 from cluster.user_systems.sim.search.totals import FailureGroup, ProgramTotals
 from cluster.user_systems.targets import kind_of
@@ -82,9 +82,8 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
 def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str | None) -> str:
     """Format the story of each failure, or what a passing sweep tested. Any other result needs the full report."""
     totals, replay = report.totals, report.replay
-    is_vacuous = report.verdict.kind is Verdict.VACUOUS and totals.is_mostly_vacuous and totals.unknowns
-    if is_vacuous and totals.work and not (totals.operations or replay):
-        return _format_vacuous_application(report, argv, log_dir)
+    if totals.work and not (totals.operations or replay) and (undecided := _find_undecided(report)):
+        return _format_undecided_application(report, undecided, argv, log_dir)
     runs = group_by_seed(totals.violations)
     stories = list(filter(None, (build_group_story(run[0]) for run in runs)))
     has_passed = report.verdict.code == GOOD
@@ -102,7 +101,7 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
     if has_only_failed_line:
         rows.append(("UNKNOWN", "A line of the script never succeeded. No check failed."))
     if is_untested:
-        rows += [("VACUOUS", "No check failed, but a requested fault was not tested."), *_brief_summary_rows(report)]
+        rows += [("VACUOUS", "No check failed, but not everything was tested."), *_brief_summary_rows(report)]
     if report.page and all(report.page != each.page for each in totals.violations):
         rows.append(("page", report.page))
     steps = _next_step_rows(report, runs[0][0].repro if runs else "", argv, log_dir)
@@ -121,19 +120,33 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
     return TerminalText("\n".join([*lines, *style.format_rows([*rows, _verdict_row(report)])]))
 
 
-def _format_vacuous_application(report: ProgramReport, argv: Sequence[str], log_dir: str | None) -> str:
+def _find_undecided(report: ProgramReport) -> FailureGroup | None:
+    """Return the seeds that have made the sweep vacuous or unknown."""
+    totals = report.totals
+    kind = report.verdict.kind
+    is_explained = (
+        totals.is_mostly_vacuous if kind is Verdict.VACUOUS else not (totals.divergence or totals.interrupted)
+    )
+    groups = (group for group in totals.unknowns if group.smallest.verdict is kind)
+    return next(groups, None) if is_explained else None
+
+
+def _format_undecided_application(
+    report: ProgramReport, failure: FailureGroup, argv: Sequence[str], log_dir: str | None
+) -> str:
     """The reason and the requests come first. Unlike a failure, the run's faults say little."""
     totals = report.totals
-    failure = totals.unknowns[0]
-    rows = [("VACUOUS", failure.finding.evidence), *_note_rows(failure), *_brief_summary_rows(report)]
-    if exception := failure.smallest.notes.get("exception"):
-        rows.append(("note", exception))
+    kind = report.verdict.kind
+    notes = failure.smallest.notes
+    rows = [(kind.name, failure.finding.evidence), *_note_rows(failure)]
+    rows += [("note", notes[key]) for key in ("exception", DEAD_THREAD_NOTE) if key in notes]
+    rows += _brief_summary_rows(report)
     rows += [row for row in warning_rows(report) if row[0] != "note"]
     rows = [(label, report.name_servers(text)) for label, text in rows]
     rows += [(label, path) for label, path in (("repro", failure.repro), ("page", report.page or failure.page)) if path]
     rows += _next_step_rows(report, failure.repro, argv, log_dir)
-    share = f"{totals.verdicts[Verdict.VACUOUS].count:,} of {format_count(totals.seed_count, 'seed')}"
-    rows.append(verdict_row(report.verdict.code, f"{share} proved nothing", len(report.warnings), "VACUOUS"))
+    share = f"{totals.verdicts[kind].count:,} of {format_count(totals.seed_count, 'seed')}"
+    rows.append(verdict_row(report.verdict.code, f"{share} {INCONCLUSIVE[kind]}", len(report.warnings), kind.name))
     return TerminalText("\n".join(ReportStyle(sys.stdout).format_rows(rows)))
 
 
@@ -218,7 +231,7 @@ def _pass_rows(report: ProgramReport) -> list[Row]:
 
 def _describe_work(outcome: ProgramOutcome) -> str:
     if kind_of(outcome.setup.options.servers).is_application and not outcome.started:
-        return format_count(outcome.answered, "answered request")
+        return format_count(outcome.answered, "successful request")
     return format_count(len(outcome.started), "operation")
 
 

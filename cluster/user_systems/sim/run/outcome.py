@@ -112,7 +112,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         situations, milestones: See `ReachCounter`.
         triggered: See `MilestoneStriker.counts`.
         risky_points: See `PointStriker.count_strikes`.
-        idle_faults: See `IdleFaults.index_requested`.
+        idle_faults: See `FaultEffects.index_requested`.
         answered: See `TrafficCounted`.
         work: See `RunChecked`.
     """

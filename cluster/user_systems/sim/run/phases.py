@@ -417,7 +417,8 @@ class Run(ABC):
         durability = self._checkers.durability
         cited = {each.request_id for each in (result.cited if result else ())} | durability.cite_missed()
         notes = _index_remarks(view.traffic.result.notes if view.traffic.result else (), {})
-        if death := self._dead_threads.find_unexpected():
+        deaths = self._dead_threads
+        if death := deaths.find_last() if self._checkers.is_unrecovered else deaths.find_unexpected():
             notes[DEAD_THREAD_NOTE] = death.describe()
         machines = self._nodes.machines.values()
         details = [detail for machine in machines for detail in machine.details]

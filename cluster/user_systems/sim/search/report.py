@@ -28,7 +28,7 @@ from cluster.user_systems.sim.search.totals import FailureGroup, ProgramTotals, 
 from cluster.user_systems.targets import kind_of
 
 _BROKEN_ATTEMPTS = 10  # faults interrupt up to half of the attempts, but hardly so many in a row
-_INCONCLUSIVE = {Verdict.VACUOUS: "proved nothing", Verdict.UNKNOWN: "could not be checked"}
+INCONCLUSIVE = {Verdict.VACUOUS: "proved nothing", Verdict.UNKNOWN: "remained undecided"}
 
 
 class Replay(msgspec.Struct, frozen=True):
@@ -241,7 +241,7 @@ def _are_actions_broken(plan: SweepPlan, totals: ProgramTotals) -> bool:
 def _describe_seeds(totals: ProgramTotals, verdict: Verdict) -> str:
     seeds = totals.verdicts[verdict]
     share = f"{seeds.count:,} of {format_count(totals.seed_count, 'seed')}"
-    return f"{share} {_INCONCLUSIVE[verdict]}; seed {seeds.first_seed}: {seeds.text}"
+    return f"{share} {INCONCLUSIVE[verdict]}; seed {seeds.first_seed}: {seeds.text}"
 
 
 def _describe_remark(seeds: SeedsWith) -> str:
@@ -318,7 +318,7 @@ def format_faults(outcome: ProgramOutcome) -> list[str]:
 
 def _list_warnings(plan: SweepPlan, totals: ProgramTotals, verdict: RunVerdict) -> list[RunWarning]:
     warnings = [RunWarning("node_warning", _describe_remark(seeds)) for seeds in totals.warnings.values()]
-    for inconclusive in _INCONCLUSIVE:
+    for inconclusive in INCONCLUSIVE:
         text = _describe_seeds(totals, inconclusive) if inconclusive in totals.verdicts else ""
         if text and text != verdict.reason:
             warnings.append(RunWarning(f"{inconclusive}_seeds", text))

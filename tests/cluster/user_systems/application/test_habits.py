@@ -1,6 +1,7 @@
 """When a run has ended as it does without faults, and how long it waits to find out."""
 
 import itertools
+import re
 
 import pytest
 from msgspec.structs import replace
@@ -370,7 +371,8 @@ def test_other_status_that_ends_is_no_change():
 @pytest.mark.parametrize(("status", "is_changed"), [(404, False), (500, True)])
 def test_usual_status_may_alternate_with_a_refusal_but_not_with_a_failure(status, is_changed):
     result, _ = end(strike(order), lambda stage: (order(stage), order(stage, status)))
-    assert ("still gets 500 at times" in result, bool(result)) == (is_changed, is_changed)
+    expected = r"violation: .* still gets 500, \d+ of \d+ times \(without faults, it never did\)" if is_changed else ""
+    assert re.fullmatch(expected, result)
 
 
 def test_failures_that_the_baseline_has_too_are_no_change():
@@ -386,7 +388,28 @@ def test_failures_that_the_baseline_has_too_are_no_change():
 
 def test_driver_that_falls_silent_late_in_the_trial_is_unexplained():
     result, _ = end(strike(order), lambda stage: stage.since_fault_s < 11 and order(stage))
-    assert "user still gets no response, or sends no request" in result
+    assert result == "100 s after the last fault, user still does no work; if its work is done, let it exit"
+
+
+@pytest.mark.parametrize(("quota", "is_stuck"), [(10**6, True), (15, False)])
+def test_driver_that_falls_silent_is_stuck_only_if_it_goes_on_without_faults(quota, is_stuck):
+    def order_until(limit):
+        def act(stage):
+            stage.orders = getattr(stage, "orders", 0) + 1
+            if stage.orders <= limit:
+                order(stage)
+
+        return act
+
+    result, _ = end(run_until_fault(order_until(15)), order_until(15), control=order_until(quota))
+    assert (result.startswith("violation: "), bool(result)) == (is_stuck, is_stuck)
+
+
+def test_driver_that_awaits_a_response_for_ever_is_unexplained():
+    stage = run_until_fault(order)
+    stage.talk(b"POST /orders HTTP/1.1\r\n\r\n")
+    result, _ = end(stage, lambda stage: None, control=order)
+    assert result.startswith("90 s after the last fault, user still gets no response; give its requests a timeout")
 
 
 def test_redirect_of_the_struck_request_is_no_recovery():
@@ -401,7 +424,7 @@ def test_redirect_of_the_struck_request_is_no_recovery():
 
 def test_health_checks_do_not_stand_in_for_a_drivers_work():
     result, _ = end(strike(order), lambda stage: stage.http("GET /health", 200))
-    assert "user still gets no response, or sends no request" in result
+    assert result.startswith("violation: 90 s after the last fault, user still does no work")
 
 
 @pytest.mark.parametrize(
@@ -429,4 +452,4 @@ def test_silent_driver_is_stuck_if_it_exits_without_faults(finished, is_changed)
     stage = strike(order, learn(order, then=lambda stage: None, finished=finished))
     order(stage)
     result, _ = end(stage, lambda stage: None)
-    assert ("user still gets no response" in result, bool(result)) == (is_changed, is_changed)
+    assert ("user still does no work" in result, bool(result)) == (is_changed, is_changed)

@@ -255,7 +255,7 @@ def test_failures_between_successes_must_end(broken_s, is_doubted):
 
     for _ in range(20):
         drive()
-    assert (stage.end(drive), "still gets 500 at times" in stage.doubt) == ("", is_doubted)
+    assert (stage.end(drive), "still gets 500, " in stage.doubt) == ("", is_doubted)
 
 
 def test_former_leader_may_fail_what_another_server_handles():

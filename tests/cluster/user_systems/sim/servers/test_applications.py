@@ -283,11 +283,12 @@ def test_random_faults_prefer_the_polls_that_find_work_and_replay_exactly(tmp_pa
     assert lost.count("200 J7") > lost.count("200 []")  # although only one poll in about 15 finds a job
 
 
-@pytest.mark.parametrize(("keys", "verdict"), [("", "vacuous"), ("optional = true", "pass")])
-def test_server_that_the_application_never_reaches_is_not_tested(run, keys, verdict):
+@pytest.mark.parametrize("keys", ["", "optional = true"])
+def test_server_that_the_application_never_reaches_is_not_tested(run, keys):
     idle = python_table("server.db", API, f"ports = ['client']\nproxied = ['client']\n{keys}")
     outcome = run(describe_shop(idle + check_table("true", "true")), "at 1 pause api for 100ms")
-    assert (outcome.verdict, "db served no request" in outcome.reason) == (verdict, not keys)
+    unused = [text.partition(";")[0] for text in outcome.idle_faults.values() if text]
+    assert unused == ([] if keys else ["db served no request during the work"])
 
 
 @pytest.mark.parametrize("gap_s", [0.02, 5])
