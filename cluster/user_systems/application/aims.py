@@ -187,6 +187,8 @@ class Aims:
         for node in aim.targets:
             for write, count in self._counts[node].items():
                 labels[write.label] += count
+        if operation := next((label for label in labels if f"({aim.pattern.text})" in label), None):
+            return f"no later request matched `{aim.pattern.text}`; to strike an operation, write `{operation}`"
         listed = [f"`{label}`" for label, _ in labels.most_common(_LABELS_LISTED_MAX)]
         if len(labels) > len(listed):
             listed.append("…")

@@ -8,6 +8,8 @@ from tests.audits.applications.variants import POSTGRES_STORES
 RANDOM_SEEDS = "0..2"
 _TRIGGER_AT_S = 6  # after the ten orders without which a run is vacuous, and well before a finite driver ends
 _CASHIERS = {"direct": "buyer", "api": "api", "queue": "worker", "standby": "worker"}
+_CHARGE_REQUESTS = {"transactions": "COMMIT", "json-rpc": "(charge"}
+_PRICE_REQUESTS = {"json-rpc": "(price"} | dict.fromkeys(POSTGRES_STORES, "SELECT count")
 _COLUMNS = {"lose-request": "request lost", "lose-response": "response lost", "delay-response": "response late"}
 
 
@@ -39,10 +41,10 @@ class Trigger(NamedTuple):
 def choose_trigger(variant):
     caller = _CASHIERS[variant.shape]
     if variant.reaction == "fallback":
-        return Trigger("lose-response", caller, "SELECT count" if variant.store in POSTGRES_STORES else "price")
+        return Trigger("lose-response", caller, _PRICE_REQUESTS.get(variant.store, "price"))
     if variant.reaction == "repeats-statement":
         return Trigger("lose-request", caller, "INSERT INTO credits")
-    request = "COMMIT" if variant.store == "transactions" else "charge"
+    request = _CHARGE_REQUESTS.get(variant.store, "charge")
     if variant.reaction == "retries-timeouts":
         return Trigger("delay-response", caller, request)
     # After a lost response the order is charged all the same, and nothing would be late.
@@ -57,6 +59,8 @@ def build_arguments(command, variant, path, seeds=RANDOM_SEEDS):
             return ["app", path.name, "--stop", "1"]  # the other cells cannot change a violation
         case Command.CELL:
             cell = f"{trigger.caller} to store: … {trigger.request} … {_COLUMNS[trigger.verb]}"
+            if variant.reaction == "repeats-statement":  # a row's other faults strike at its COMMIT
+                cell = f"{trigger.caller} to store: … {trigger.request} … reset"
             return ["app", path.name, "--only", cell]
         case Command.SCRIPT:
             script = path.with_name("trigger.txt")
