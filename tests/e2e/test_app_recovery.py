@@ -50,7 +50,7 @@ def test_slow_recovery_passes_unless_the_file_allows_less_time(app):
     [cell] = app(BREAKER, *only)["cells"]
     assert cell["result"] == "pass"
     [note] = cell["notes"]
-    assert re.fullmatch(r"the application worked as before only 10\d s after the last fault", note)
+    assert re.fullmatch(r"the application needed 10\d s after the last fault to work as before", note)
     [failure] = app(QUICK_RECOVERY + BREAKER, *only)["failures"]
     assert "still fails, 20 s after the last fault" in failure["story"]["lines"][-1]["text"]
     assert "time_to_recover" in failure["story"]["advice"][0]

@@ -83,7 +83,7 @@ def simulate(path):
     ("options", "verdict", "text"),
     [
         ({"backoff_s": 10**6}, "violation", "worker was stuck"),
-        ({"backoff_s": 15}, "pass", "the application worked as before only 1"),
+        ({"backoff_s": 15}, "pass", "the application needed 1"),
         ({"refuses": "is_restarted"}, "violation", "it gets 409, instead of 200"),
         ({"refuses": "int(request.split(b'A')[-1]) > 112"}, "pass", ""),
     ],

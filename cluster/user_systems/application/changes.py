@@ -393,5 +393,5 @@ class Comparison:
             is_final = bool(self._roles.drivers) and have_drivers_exited and habit.caller not in self._roles.workers
             if is_final:
                 text = f"{habit.describe()} was not sent again after the fault, until the drivers ended"
-            remedy = f"if the application may do without it, {line}"
+            remedy = f"that is a bug, unless the application may do without it: then {line}"
             yield Change(Symptom.DROPPED, habit, text, remedy, self._find(habit).tries.last_us, is_final)

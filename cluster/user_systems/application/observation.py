@@ -226,7 +226,7 @@ class RecoveryObservation:
         self._unproven = Doubt(outage.text) if outage else recovery.describe_unproven()
         delay_us = troubled_us - self._faults.healed_us
         if self._faults.has_begun and delay_us > AFTERMATH_US and not (self._changes or self._unproven.text):
-            self.notes.append(f"the application worked as before only {delay_us // SECOND} s after the last fault")
+            self.notes.append(f"the application needed {delay_us // SECOND} s after the last fault to work as before")
 
     def _find_lasting_outage(self) -> Problem | None:
         outages = (each for each in self._changes if each.is_outage and self._now_us >= self._find_deadline_us(each))

@@ -112,7 +112,7 @@ class RecoveryWait:
             delay_us = max(outage.last_failure.at_us for outage in awaited.values()) - self._operations.healed_us
             since = "after the last fault" if self._faults.has_begun else "into the run"
             names = join_words(list(awaited))
-            self.notes.append(f"{names} operations worked again only {delay_us / SECOND:.0f} s {since}")
+            self.notes.append(f"{names} operations did not work again until {delay_us / SECOND:.0f} s {since}")
 
     def _describe_outages(self, outages: Mapping[str, Outage], cluster: Cluster, *, were_tried: bool) -> Problem:
         last = max((outage.last_failure for outage in outages.values()), key=lambda line: line.at_us)

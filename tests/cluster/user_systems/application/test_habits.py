@@ -139,7 +139,7 @@ def test_worker_may_back_off_for_a_minute():
     stage = strike(work)
     result, waited_s = end(stage, lambda stage: work(stage) if stage.since_fault_s > 60 else order(stage))
     assert (result, 60 < waited_s < 80) == ("", True)  # it must also be seen at its usual rate
-    assert stage.ending.notes == ["the application worked as before only 60 s after the last fault"]
+    assert stage.ending.notes == ["the application needed 60 s after the last fault to work as before"]
     assert not stage.restarted
 
 
@@ -274,7 +274,7 @@ def test_request_must_be_sent_again(back_s, is_changed):
     result, _ = end(strike(serve), lambda stage: serve(stage) if stage.since_fault_s > back_s else order(stage))
     expected = (
         "90 s after the last fault, api has not sent `GET /cache` to standby again; "
-        "if the application may do without it, add `optional = true` to [server.standby]"
+        "that is a bug, unless the application may do without it: then add `optional = true` to [server.standby]"
     )
     assert result == (expected if is_changed else "")
 

@@ -65,7 +65,7 @@ def test_working_system_does_not_wait():
 def test_wait_ends_at_the_first_success():
     lab = Lab(read_only_s=range(21, 45))
     assert (lab.now_s, lab.problems) == (45, [])
-    assert lab.wait.notes == ["write operations worked again only 24 s after the last fault"]
+    assert lab.wait.notes == ["write operations did not work again until 24 s after the last fault"]
 
 
 @pytest.mark.parametrize(("verb", "kind"), [("pause", ProblemKind.DEAD), ("wipe", ProblemKind.UNRECOVERED)])
