@@ -24,7 +24,8 @@ from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.lab.session.live import LiveSession
-from cluster.telemetry.events import OpsCounted
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.events import CommandDone, OpsCounted
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.specs import LabSpec
 from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, EffectText, ResultCallback
@@ -103,6 +104,7 @@ class LabDriver:
         self._observations: dict[int, BatchObservation] = {}  # by batch number
         self._background: list[asyncio.Task[None]] = []
         self._repairs_in_progress: set[int] = set()  # the indexes of their actions in the journal
+        self._pending_injections: dict[int, tuple[str, ResultCallback, str]] = {}  # by request number
         self._tasks: asyncio.TaskGroup
         self._session: LiveSession
 
@@ -167,6 +169,9 @@ class LabDriver:
         async for events in self._session.events():
             before_us = self._view.now_us
             self._view = fold_all(self._view, events)
+            for event in events:
+                if isinstance(event, CommandDone) and event.client_name == self._session.name:
+                    self._finish_injection(event)
             if self._journal.is_batch_running:
                 self._observer.update(self._view)
                 self._check_alerts(self._view.now_us - before_us)
@@ -313,7 +318,7 @@ class LabDriver:
     def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> EffectText:
         """Inject an additional fault for the instructor named `actor`. `line` is a lab command, such as `crash n2`.
 
-        `on_result` receives a confirmation once the command has been sent.
+        `on_result` receives the lab's response.
         """
         self._require_running()
         parse(line)  # raises on a syntax error, before the command is submitted
@@ -328,9 +333,18 @@ class LabDriver:
         self._background.append(self._tasks.create_task(work))
 
     async def _submit_injection(self, line: str, on_result: ResultCallback, actor: str) -> None:
-        await self._session.submit(line)
-        on_result(f"sent to the lab: {line}")
-        self._journal.add_remark("inject", line, actor)
+        request = await self._session.submit(line)
+        self._pending_injections[request] = line, on_result, actor
+
+    def _finish_injection(self, response: CommandDone) -> None:
+        if response.request not in self._pending_injections:
+            return
+        line, on_result, actor = self._pending_injections.pop(response.request)
+        if response.outcome == CommandOutcome.DONE:
+            on_result(f"injected: {response.answer}")
+            self._journal.add_remark("inject", line, actor)
+        else:
+            on_result(f"failed: {response.answer}")
 
     async def _repair(self, diagnosis: DrillAction, nodes: str, action_index: int) -> None:
         """Simulate the repair crew: wait, then heal the fault if the trainee has identified it correctly.
