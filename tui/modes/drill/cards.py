@@ -1,6 +1,6 @@
 """Describes each process and component of a drill's service as a card, with what monitoring would report.
 
-Invariant: a card shows only a process's state and role, and what its log lines or the charted metrics also show.
+Invariant: a card shows only a process's state and role, and what its log lines, the charts or the alerts also show.
 """
 
 from collections import Counter
@@ -181,6 +181,10 @@ def build_client_card(view: DrillView, component: Component) -> Node:
                 is_total = view.outcomes.error_percents[operation] == 100
                 wordings = [f"{operation}s fail", f"no {operation}s" if is_total else wordings[0]]
             symptoms.append(Label(tuple(wordings), "bad"))
+    if view.is_work_stalled:
+        symptoms.append(Label(("work stalled", "backlog"), "bad"))  # "stalled" alone would mean the customers
+    if not symptoms and view.is_alert_firing:  # requests can succeed and still do harm, such as a second charge
+        return Node("", component.name, "warn", label_role("▲", ("alert firing", "alert"), "warn"))
     if not symptoms:
         return Node("", component.name, "follower", Label(("● ok" if series else "◌ starting",), "follower"))
     role = label_role("✖", symptoms[0].wordings, "bad")

@@ -9,6 +9,7 @@ import msgspec
 
 from scenarios.drill.model.log_lines import LogEntry
 from scenarios.drill.model.questions import Question
+from scenarios.drill.servers.alerts import BUILT_IN_ALERTS, NO_RESPONSES, WORK_STALLED
 from scenarios.drill.trainee.countdown import Wait
 from scenarios.drill.trainee.log_groups import LogGroup
 from scenarios.drill.trainee.observations import NS, AlertState, BatchObservation, Change, Outcomes
@@ -212,6 +213,17 @@ class DrillView(ModeView, frozen=True):
     @property
     def is_alert_firing(self) -> bool:
         return any(alert.is_firing for alert in self.alerts)
+
+    @property
+    def is_work_stalled(self) -> bool:
+        """Whether the background work of a team's own application has stalled. No request need fail because of that."""
+        return any(alert.is_firing and alert.name == WORK_STALLED for alert in self.alerts)
+
+    @property
+    def is_probe_alert_firing(self) -> bool:
+        """Whether a server drill has a firing alert that does not measure the customers' requests."""
+        firing = {alert.name for alert in self.alerts if alert.is_firing}
+        return self.has_shell and bool(firing - BUILT_IN_ALERTS - {NO_RESPONSES})
 
     @property
     def is_batch_running(self) -> bool:

@@ -116,7 +116,7 @@ def test_single_route_leaves_no_empty_rows(exhausted_pool):
 
 
 def test_final_checks_do_not_look_like_an_outage(exhausted_pool):
-    view = replace(exhausted_pool, batches=exhausted_pool.batches[:3], now_s=200, final_step="checking")
+    view = replace(exhausted_pool, batches=exhausted_pool.batches[:3], alerts=(), now_s=200, final_step="checking")
     assert render(view)["drill_summary"].startswith("✓ no errors")
 
 

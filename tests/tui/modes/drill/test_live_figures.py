@@ -88,10 +88,29 @@ def test_summary_shows_no_tick_while_hardly_any_request_is_answered():
         return replace(batch, observation=replace(batch.observation, signals=signals))
 
     view = build_server_view(0)
-    assert "✓ no errors" in draw(summary, view)
+    assert "✓ no errors" in draw(summary, replace(view, alerts=()))
     view = replace(view, batches=tuple(map(add_traffic, view.batches)))
     assert draw(summary, view).split() == ["✖", "traffic", "0/s", "(usual", "8/s)"]
     assert cards.build_client_card(view, APP).role.wordings[0] == "✖ no traffic"
+
+
+@pytest.mark.parametrize("state", [BatchState.CLEAN, BatchState.IMPACTED])
+@pytest.mark.parametrize(
+    ("alert", "first_answer", "card"),
+    [("WorkStalled", "✖ work stalled", "✖ work stalled"), ("Duplicates", "▲ Duplicates firing", "▲ alert firing")],
+)
+def test_alert_is_shown_although_no_request_fails(alert, first_answer, card, state):
+    view = build_server_view(0)
+    baseline, latest, running = view.batches
+    history = (baseline, replace(latest, state=BatchState.IMPACTED), replace(latest, number=3, state=state))
+    view = replace(view, alerts=(AlertState(alert, True, ""),), batches=(*history, replace(running, number=4)))
+    assert draw(summary, view).startswith(f" {first_answer}")
+    assert "✓" not in draw(summary, view)
+    assert cards.build_client_card(view, APP).role.wordings[0] == card
+
+    view = replace(view, alerts=(AlertState(alert, False, ""),))
+    assert "✓ no errors" in draw(summary, view)
+    assert cards.build_client_card(view, APP).role.wordings[0] == "● ok"
 
 
 def test_single_pin_is_said_to_be_too_few():

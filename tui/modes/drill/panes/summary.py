@@ -33,7 +33,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if not view.has_steady_traffic and view.pages and not view.is_alert_firing:
         # A fix may work by rejecting or delaying requests, so these are no sign that the incident continues.
         answers = [Span(text.replace("✖", "▲"), "warn" if style == "bad" else style) for text, style in answers]
-    if (impact := describe_impact(view)) and (impact[1] == "dim" or not view.has_steady_traffic):
+    impact = describe_impact(view)
+    if alarm := _describe_unseen_alert(view, answers, impact):
+        answers = [alarm, *map(_remove_tick, answers)]
+    if impact and (impact[1] == "dim" or not view.has_steady_traffic):
         answers.insert(0, impact)
     elif impact and view.pages and all(style != "bad" for _, style in answers) and not _is_replaced(impact, view):
         # The first answer is never left out, and this one says when to resolve.
@@ -54,6 +57,24 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         kept.append(Span(f"◌ {view.wait.describe()}", "accent"))
         answers.insert(0, Span(f"◌ {view.wait.describe()}", "accent"))
     return fit([_join_answers(answers, kept, age, width)], width, height, ascii=ui.ascii)
+
+
+def _describe_unseen_alert(view: DrillView, answers: Sequence[Span], impact: Span | None) -> Span | None:
+    """Describe a firing alert that neither the `answers` about the requests nor the `impact` would show."""
+    if view.is_work_stalled:
+        return Span("✖ work stalled", "bad")
+    firing = [alert.name for alert in view.alerts if alert.is_firing]
+    if not firing or not view.has_steady_traffic:  # an incident's bar begins with the impact
+        return None
+    if view.outcomes.missing_count or any(answer.style == "bad" for answer in answers):
+        return None
+    if impact is not None and impact.style == "good":  # the alert's window still has the last failures
+        return None
+    return Span(f"▲ {firing[0]} firing", "warn")
+
+
+def _remove_tick(answer: Span) -> Span:
+    return Span(answer.text.replace("✓", "○"), "text") if answer.style == "good" else answer
 
 
 def _join_answers(answers: list[Span], kept: Sequence[Span | None], age: Span | None, width: int) -> Row:
@@ -99,6 +120,8 @@ def describe_impact(view: DrillView) -> Span | None:
     if last.state == BatchState.CLEAN:
         if view.is_measuring_impact:
             return Span("◌ measuring the impact", "warn")
+        if view.is_probe_alert_firing:
+            return Span("▲ not recovered", "warn")
         if all(batch.state != BatchState.IMPACTED for batch in completed):
             return Span("✓ no impact", "good")
         if view.has_steady_traffic and view.is_alert_firing and view.batches[-1].observation.impact:
