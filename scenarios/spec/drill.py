@@ -218,7 +218,8 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
     The review and the post-mortem:
         key_evidence: A description of the observation that identifies the root cause.
         trigger: The event that started the incident, in one sentence.
-        severity: The severity that the incident deserves, from 1 (most severe) to 3.
+        severity: The severity that the incident deserves, from 1 (most severe) to 3. None in a server drill
+            that measures it.
         impact: How to count the customer impact.
         side_effects (key `side_effect`): The violations that are the cost of a partial mitigation.
         action_items (key `action_item`): The follow-up work.
@@ -248,7 +249,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
     target_recover_s: float = 60.0
     service: ServiceOverview | None = None
     trigger: str = ""
-    severity: Literal[1, 2, 3] = 2
+    severity: Literal[1, 2, 3] | None = 2
     impact: ImpactUnit | None = None
     evidence_rules: tuple[EvidenceRule, ...] = msgspec.field(default=(), name="evidence")
     accepts_cited_records: bool = msgspec.field(default=True, name="cited_evidence")

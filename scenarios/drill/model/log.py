@@ -71,7 +71,7 @@ class Rubric(msgspec.Struct, frozen=True):
         harmful: The changes that were measured to increase the impact when made alone.
         neutral: The changes that were measured to have no effect when made alone.
         stopgaps: The changes that were measured to reduce the impact when made alone, without fixing the incident.
-        severity: The severity that the policy gives the incident.
+        severity: The severity that the policy gives the incident; None if it is measured (see `scoring.severity`).
         impact_unit: The plural name of the incident's impact unit; "" for none.
     """
 
@@ -83,7 +83,7 @@ class Rubric(msgspec.Struct, frozen=True):
     harmful: tuple[SettingChange, ...] = ()
     neutral: tuple[SettingChange, ...] = ()
     stopgaps: tuple[SettingChange, ...] = ()
-    severity: int = 2
+    severity: int | None = 2
     impact_unit: str = ""
 
 

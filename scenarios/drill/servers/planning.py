@@ -41,7 +41,7 @@ def build_spec(drill: ServerDrill) -> IncidentSpec:
             target_recover_s=RECOVERY_TARGET_S,
             service=_describe_service(drill),
             trigger=cause.trigger,
-            severity=cause.severity,
+            severity=None if cause.severity == "measured" else cause.severity,
             impact=ImpactUnit(one=failure, many=f"{failure}s"),
             detail=DetailQuestion(question=drill.file.question) if cause.detail else None,
             action_items=tuple(ActionItem(text=text) for text in cause.action_items),

@@ -3,10 +3,11 @@
 Invariant: the overview lists only processes that have run, so that it does not reveal what a mitigation would add.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace
 
+from cluster.text.phrases import join_words
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.spec.drill import Component, ServiceOverview
 
@@ -22,6 +23,11 @@ SEVERITIES = {
     ),
     3: "Minor: no customer notices; only internal reports, background jobs or redundancy are affected",
 }
+
+
+def format_severities(severities: Sequence[int]) -> str:
+    """Return `SEV2`, `SEV1 or SEV2` or `SEV1, SEV2 or SEV3`."""
+    return join_words([f"SEV{severity}" for severity in severities], "or")
 
 
 def describe_service(service: ServiceOverview | None, observations: Iterable[BatchObservation]) -> ServiceOverview:

@@ -31,6 +31,7 @@ from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.effects import Effects, Measurement
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.rating import Rating
+from scenarios.drill.scoring.severity import list_severities
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief_view import (
     Debrief,
@@ -90,7 +91,7 @@ def build_debrief(
         detail_review=_review_detail_answer(drill),
         command_argument=command_argument(spec.slug),
         severity=int(severity.action.argument) if severity is not None else None,
-        expected_severity=spec.drill.severity,
+        expected_severities=list_severities(spec.drill.severity, log),
         servers=log.servers,
         repair_facts=(*changes, *list_repair_facts(log)),
         attempts=list_attempts(drill, history),

@@ -68,6 +68,7 @@ def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tup
         started = view.batches[-1].number if view.batches else 1
         onset_s = starts_s[-1] + (log.plan.baseline_batches + 1 - started) * interval_s
     declared = f"SEV{view.severity}" if view.severity else "none"
+    expected = f"SEV{spec.drill.severity}" if spec.drill.severity else "depends on the measured impact"
     details = tuple(dict.fromkeys(detail for batch in log.batches for detail in batch.truth.details))
     accepted = format_accepted_details(details) if details else "not known until the incident has begun"
     smallest_fix: tuple[str, ...] = min(log.rubric.fixes, key=len, default=())
@@ -78,7 +79,7 @@ def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tup
         Fact("Fix", ", ".join(smallest_fix) if log.servers is None else "; ".join(log.servers.repair)),
         Fact("Key signal", " ".join(spec.drill.key_evidence.split())),
         Fact("Starts at", f"about {format_minutes(onset_s)}"),
-        Fact("Severity", f"SEV{spec.drill.severity} (team: {declared})"),
+        Fact("Severity", f"{expected} (team: {declared})"),
         Fact("Detail question", view.detail_question),
         Fact("Detail answer", f"{accepted} (team: {view.detail_answer or 'none'})" if view.detail_question else ""),
         *(Fact("Suggested hint", hint) for hint in spec.drill.hints),

@@ -37,6 +37,8 @@ from scenarios.drill.report.postmortem.timeline import describe_alert, describe_
 from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactSource, format_duration
 from scenarios.drill.scoring.rules.assessment import is_change
+from scenarios.drill.scoring.severity import list_severities
+from scenarios.drill.trainee.overview import format_severities
 from scenarios.spec.model import IncidentSpec
 
 Section = Callable[[IncidentFacts], Iterable[str]]
@@ -113,12 +115,13 @@ def _format_header(facts: IncidentFacts) -> str:
 
 
 def _describe_severity(facts: IncidentFacts) -> str:
-    rated = f"SEV{facts.spec.drill.severity}"
+    severities = list_severities(facts.spec.drill.severity, facts.log)
+    rated = format_severities(severities)
     declared = last_action(facts.log.actions, Verb.SEVERITY)
     if declared is None:
         return rated if facts.log.rules_version == 1 else f"{rated} (the {facts.responder_noun} declared no severity)"
-    if f"SEV{declared.action.argument}" == rated:
-        return rated
+    if int(declared.action.argument) in severities:
+        return f"SEV{declared.action.argument}"
     return f"{rated} (the {facts.responder_noun} declared SEV{declared.action.argument})"
 
 

@@ -16,7 +16,9 @@ from scenarios.drill.model.questions import Answer, Question, Topic, parse_answe
 from scenarios.drill.scoring.rules.assessment import mitigation_time_s
 from scenarios.drill.scoring.rules.timeliness import late_deduction, longest_update_gap_s
 from scenarios.drill.scoring.score import COMMUNICATION_PART, Deduction, Reason, ResponseTimes
+from scenarios.drill.scoring.severity import list_severities
 from scenarios.drill.scoring.targets import target_times
+from scenarios.drill.trainee.overview import format_severities
 
 ANSWER_POINTS = 4  # shared by the questions, if there are any. The severity and the updates share the other points.
 COUNT_TOLERANCE_FACTOR = 2  # a count is roughly right from half of the true count to twice that
@@ -61,9 +63,13 @@ def _severity_deductions(log: DrillLog, points: float, times: ResponseTimes) -> 
     # Lowering the severity after the recovery is not a mistake, so the one in force at that time counts too.
     mitigated_s = mitigation_time_s(log) or log.duration_s
     candidates = [*[entry for entry in declared if entry[1].at_s <= mitigated_s][-1:], declared[-1]]
-    error, index = min((abs(int(record.action.argument) - log.rubric.severity), index) for index, record in candidates)
+    severities = list_severities(log.rubric.severity, log)
+    error, index = min(
+        (abs(int(record.action.argument) - severity), index) for index, record in candidates for severity in severities
+    )
     lost = points * error / 2
-    text = f"declared SEV{log.actions[index].action.argument}, but the policy makes this SEV{log.rubric.severity}"
+    level = log.actions[index].action.argument
+    text = f"declared SEV{level}, but the policy makes this {format_severities(severities)}"
     yield Deduction(Reason.WRONG_SEVERITY, lost, text, COMMUNICATION_PART, index)
     yield late_deduction(
         Reason.LATE_SEVERITY,
@@ -78,9 +84,10 @@ def _severity_deductions(log: DrillLog, points: float, times: ResponseTimes) -> 
 def _update_deduction(log: DrillLog, points: float, times: ResponseTimes) -> Deduction:
     if times.update_s is None:
         return Deduction(Reason.NO_UPDATE, points, "no status update", COMMUNICATION_PART)
+    may_be_unnoticed = _UNNOTICED_SEVERITY in list_severities(log.rubric.severity, log)
     for index, record in enumerate(log.actions):
         claim = _ALL_CLEAR.search(record.action.argument) if record.action.verb == Verb.UPDATE else None
-        if claim is None or (claim["no_impact"] and log.rubric.severity == _UNNOTICED_SEVERITY):
+        if claim is None or (claim["no_impact"] and may_be_unnoticed):
             continue
         if not _may_be_over(log, record.at_s):
             text = f'a status update said "{claim["claim"]}" while the incident was going on'

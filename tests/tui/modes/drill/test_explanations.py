@@ -38,9 +38,11 @@ def test_debrief_explains_a_worse_rating_with_fewer_violations() -> None:
 
 def test_debrief_shows_the_declared_and_the_expected_severity() -> None:
     view = debriefed()
-    assert (view.debrief.severity, view.debrief.expected_severity) == (1, CARD.drill.severity)
-    view = replace(view, debrief=replace(view.debrief, severity=3, expected_severity=1))
+    assert (view.debrief.severity, view.debrief.expected_severities) == (1, (CARD.drill.severity,))
+    view = replace(view, debrief=replace(view.debrief, severity=3, expected_severities=(1,)))
     assert "declared SEV3, expected SEV1" in render(root_cause, view)
+    view = replace(view, debrief=replace(view.debrief, expected_severities=(1, 2, 3)))
+    assert "declared SEV3, expected SEV1, SEV2 or SEV3" in render(root_cause, view)
 
 
 def test_overview_without_components_is_explained() -> None:

@@ -4,6 +4,7 @@ It shows the cause, the trainee's answer to the detail question, their pins, the
 the action items.
 """
 
+from scenarios.drill.trainee.overview import format_severities
 from tui.modes.drill.debrief_view import DetailReview
 from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView
@@ -30,10 +31,12 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         else []
     )
     parts += _detail_parts(debrief.detail_review) if debrief.detail_review is not None else []
-    if debrief.expected_severity is not None:
+    if debrief.expected_severities:
         declared = f"declared SEV{debrief.severity}" if debrief.severity else "none declared"
-        style = "good" if debrief.severity == debrief.expected_severity else "warn"
-        parts.append(("Severity      ", f"{declared}, expected SEV{debrief.expected_severity}", style))
+        style = "good" if debrief.severity in debrief.expected_severities else "warn"
+        parts.append(
+            ("Severity      ", f"{declared}, expected {format_severities(debrief.expected_severities)}", style)
+        )
     parts += [
         (
             f"{'' if index else 'Your pins':<12}{'✓' if pin.relevant else '✗'} ",
