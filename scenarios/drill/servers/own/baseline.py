@@ -4,7 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from itertools import pairwise
 from math import ceil
-from statistics import median
+from statistics import fmean, median
 from typing import NamedTuple
 
 import msgspec
@@ -17,6 +17,7 @@ _STEADY_RATE_MIN = 0.5  # per second; anything rarer would take half a minute to
 _BACKGROUND_RATE_MIN = 1.0
 _SLOWNESS_FACTOR = 3  # a short baseline misses the slowest requests, and a busy host doubles them
 _INTERNAL_LATENCY_MAX_S = 0.1  # one request of a customer causes many internal ones, so each has less time
+_REQUEST_INTERVAL_S = 1.0  # the interval that the advice for too few requests aims at
 _TIMEOUT_MIN_S = 4.0  # longer than the delays that the generated causes add
 
 
@@ -115,6 +116,22 @@ def measure_baseline(calls: Sequence[Call], drivers: Collection[str], began_s: f
         redirecting_routes=frozenset(call.route for call in calls if call.is_redirect),
         background=background,
         tables=_list_tables(calls, period),
+    )
+
+
+def describe_slow_responses(requests: Sequence[Call]) -> str:
+    """Explain too few requests of the drivers by slow responses, and advise. Return "" if the responses are fast."""
+    timed = [call for call in requests if not call.may_wait]
+    if not timed:
+        return ""
+    mean_s = fmean(call.latency_s for call in timed)
+    if mean_s < _REQUEST_INTERVAL_S:
+        return ""
+    slowest = max(timed, key=lambda call: call.latency_s)
+    return (
+        f"the drivers send too few requests, because a response takes {mean_s:.1f} s on average (the slowest: "
+        f"{slowest.route}, {slowest.kind.label}); run more drivers, such as with `count` in "
+        f"[server.{slowest.route.caller}], until {ceil(mean_s / _REQUEST_INTERVAL_S)} requests are in flight at once"
     )
 
 
