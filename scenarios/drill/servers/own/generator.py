@@ -25,6 +25,18 @@ _PLAIN_TABLE = re.compile(r"[a-z_][a-z0-9_]*(\.[a-z_][a-z0-9_]*)?")  # any other
 _JOB_NAMES = ("reports", "exports", "maintenance")
 _BACKGROUND_SLOWDOWN = 5  # the alert needs less than 30% of the usual rate
 _DELAY_RANGE_S = (0.15, 3.0)  # visible on its route, and shorter than the time after which a call counts as unanswered
+# The query `ids`: a table's serial columns, and all that hold their values. Those have a foreign key, perhaps to
+# another such column, or else the conventional name. It is one line, because a repair is typed in the shell.
+_ID_COLUMNS = (
+    "WITH RECURSIVE ids (rel, num) AS ("
+    "SELECT relid, attnum FROM pg_stat_user_tables JOIN pg_attribute ON attrelid = relid WHERE attname = '<reference>' "
+    "OR relid = '<table>'::regclass AND CASE WHEN NOT attisdropped THEN "
+    "pg_get_serial_sequence(relid::regclass::text, attname) IS NOT NULL END "
+    "UNION SELECT conrelid, conkey[array_position(confkey, num)] FROM ids JOIN pg_constraint ON confrelid = rel)"
+)
+_END_SESSIONS = (
+    "psql -c \"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name ~ '^<client>[0-9]*$'\""
+)
 
 Slots = dict[str, str]
 
@@ -61,6 +73,15 @@ def _fill(template: str, slots: Mapping[str, str]) -> str:
     return _SLOT.sub(lambda found: slots[found[1]], template)
 
 
+def _name_reference(table: str) -> str:
+    """Return `order_id` for `orders`, and `category_id` for `categories`."""
+    if table.endswith("ies"):
+        return f"{table.removesuffix('ies')}y_id"
+    if table.endswith(("sses", "xes", "ches", "shes")):
+        return f"{table.removesuffix('es')}_id"
+    return f"{table.removesuffix('s')}_id"
+
+
 class _Chooser:
     """Chooses among the parts of an application whose failure an alert would notice."""
 
@@ -75,11 +96,6 @@ class _Chooser:
 
     def _draw(self, slot: str) -> random.Random:
         return random.Random(f"{self._seed}/{slot}")
-
-    def _rate_severity(self, program: str, *, is_only_slow: bool = False) -> str:
-        if program not in self._baseline.customer_path:
-            return "3"
-        return "2" if is_only_slow else "1"
 
     def _choose_delay_s(self, route: Route, calls_per_s: float) -> float:
         """Return how long each of these calls must take for an alert to fire."""
@@ -99,7 +115,6 @@ class _Chooser:
             route = self._draw(slot).choice(self._routes)
             slots[f"{slot}_caller"] = route.caller
             slots[f"{slot}_target"] = route.target
-            slots[f"{slot}_severity"] = self._rate_severity(route.caller, is_only_slow=slot == "slow")
             delay_s = self._choose_delay_s(route, self._baseline.routes[route].round_trips_per_s)
             slots[f"{slot}_ms"] = str(50 * round(20 * delay_s))
         return slots
@@ -108,8 +123,7 @@ class _Chooser:
         programs = sorted({name for route in self._routes for name in route} - self._baseline.drivers)
         slots = {}
         for slot in ("crashed", "hung") if programs else ():
-            slots[slot] = program = self._draw(slot).choice(programs)
-            slots[f"{slot}_severity"] = self._rate_severity(program)
+            slots[slot] = self._draw(slot).choice(programs)
         return slots
 
     def _find_store(self, preset: str) -> str:
@@ -124,21 +138,30 @@ class _Chooser:
         tables = [each for each in self._baseline.tables if each.route.target == server and each.route in self._routes]
         if not tables:  # every cause concerns the writes
             return {}
-        slots = {
-            "postgres": server,
-            "postgres_severity": min(self._rate_severity(each.route.caller) for each in tables),
-        }
+        slots = {"postgres": server}
         tables = [each for each in tables if each.has_inserts and _PLAIN_TABLE.fullmatch(each.name)]
         tables = [each for each in tables if each.route.caller in self._baseline.customer_path] or tables
         if tables:
             table = self._draw("table").choice(tables)
             slots["table"] = table.name
             slots["bare_table"] = table.name.rpartition(".")[2]
-            slots["table_severity"] = self._rate_severity(table.route.caller)
-            slots["slow_table_severity"] = self._rate_severity(table.route.caller, is_only_slow=True)
+            reference = _name_reference(slots["bare_table"])
+            slots["id_columns"] = _fill(_ID_COLUMNS, {"table": table.name, "reference": reference})
+            slots["reconnect"] = self._build_reconnect_command(server)
             slots["trigger_s"] = f"{self._choose_delay_s(table.route, 1.0):.1f}"
         return slots
 
+    def _build_reconnect_command(self, server: str) -> str:
+        """Return the command that gives the database's clients new sessions, escaped for a TOML string."""
+        clients = sorted({route.caller for route in self._baseline.routes if route.target == server})
+        commands = []
+        for client in clients:
+            if client in self._baseline.drivers:  # the trainee cannot restart a driver
+                commands.append(_fill(_END_SESSIONS, {"client": client}))
+            else:
+                commands.append(f"restart {client}")
+        return json.dumps("; ".join(commands))[1:-1]
+
     def choose_redis(self) -> Slots:
         server = self._find_store("redis")
-        return {"redis": server, "redis_severity": self._rate_severity(server)} if server else {}
+        return {"redis": server} if server else {}
