@@ -21,6 +21,7 @@ from msgspec.structs import replace
 from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.server_file.passwords import mask_credentials, mask_passwords
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.event_types.traffic import PHASE_RUNNING
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.driver import EffectText, ResultCallback
@@ -417,7 +418,7 @@ class ServerDriver:
         async def submit() -> None:
             result = await self._lab.execute_with_names(line)
             on_result(result.detail)
-            if result.outcome.succeeded:
+            if result.outcome == CommandOutcome.DONE:
                 self._journal.add_remark("inject", line, actor)
 
         self._run_in_background(submit())

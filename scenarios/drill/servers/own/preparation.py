@@ -26,7 +26,7 @@ from scenarios.drill.servers.loading.files import find_files, has_causes_file
 from scenarios.drill.servers.loading.jobs import TASK_FILE
 from scenarios.drill.servers.loading.model import ServerDrill, Setup
 from scenarios.drill.servers.observer import ServerObserver
-from scenarios.drill.servers.own.baseline import Baseline, measure_baseline
+from scenarios.drill.servers.own.baseline import Baseline, describe_slow_responses, measure_baseline
 from scenarios.drill.servers.own.calls import Call, CallLog
 from scenarios.drill.servers.own.traffic import DriverTraffic
 from scenarios.drill.servers.shell import shells
@@ -110,12 +110,15 @@ async def _survey(lab: LabCommander, file: ServerFile) -> Baseline:
                 lambda: len(requests) >= _REQUESTS_MIN or _find_ended(lab, file), BASELINE_MAX_S - BASELINE_S
             )
     lab.listeners.remove(add_calls)
-    hung = [call for call in log.expire(lambda kind: _HANG_MIN_S) if call.route.caller in drivers]
+    slowest_s = max((call.latency_s for call in requests if not call.may_wait), default=0.0)
+    hang_s = max(_HANG_MIN_S, 2 * slowest_s)  # a response that is always slow is no hang
+    hung = [call for call in log.expire(lambda kind: hang_s) if call.route.caller in drivers]
     if problem := _find_ended(lab, file) or _describe_hang(hung, requests) or _judge_requests(requests):
         raise UsageError(escape_line(f"{file.path}: {problem}"))
     baseline = measure_baseline(calls, drivers, began_s, time.monotonic())
     if not any(usage.is_steady for usage in baseline.customer_routes.values()):
-        raise UsageError(f"{file.path}: the drivers pause for too long; make one send a request every second or two")
+        pauses = "the drivers pause for too long; make one send a request every second or two"
+        raise UsageError(escape_line(f"{file.path}: {describe_slow_responses(requests) or pauses}"))
     return baseline
 
 
@@ -162,7 +165,8 @@ def _judge_requests(requests: Sequence[Call]) -> str:
     if redirect := describe_lasting_redirect(call.record for call in requests):
         return f"without any fault, {redirect}; fix that first"
     if len(requests) < _REQUESTS_MIN:
-        return f"the drivers sent only {len(requests)} requests in {BASELINE_MAX_S:g} s; make one send one each second"
+        few = f"the drivers sent only {len(requests)} requests in {BASELINE_MAX_S:g} s; make one send one each second"
+        return describe_slow_responses(requests) or few
     return ""
 
 

@@ -99,6 +99,18 @@ def test_application_must_work_without_faults(errors, problem):
     assert (bool(found), found[: len(problem)]) == (bool(problem), problem)
 
 
+def test_too_few_requests_are_blamed_on_slow_responses():
+    found = _judge_requests([build_call(ORDER, 2.1 * number, latency_s=2) for number in range(9)])
+    assert "a response takes 2.0 s on average (the slowest: buyer → web, POST /orders)" in found
+    assert "run more drivers, such as with `count` in [server.buyer]" in found
+
+
+def test_generated_causes_leave_the_severity_to_the_measurements(store):
+    drill = load_server_drill(str(store), 1, setup=Setup(baseline=build_baseline()))
+    assert {cause.severity for cause in drill.file.cause.values()} == {"measured"}
+    assert build_spec(drill).drill.severity is None
+
+
 def test_application_must_not_turn_to_a_redirect_without_faults():
     results = ["201 Created"] * 10 + ["302 Found"] * 10
     records = [build_record(ORDER, 1, 2, result, is_error=False) for result in results]
