@@ -76,6 +76,7 @@ class Moment(NamedTuple):
         began_us: When the comparisons began.
         finished: The tables that have exited.
         windows: The successes in each whole period since `began_us`.
+        is_scripted: Whether the user has chosen the time of a fault, and so can let the drivers outlast it.
     """
 
     work: Work
@@ -83,6 +84,7 @@ class Moment(NamedTuple):
     began_us: Micros
     finished: Container[str] = ()
     windows: Sequence[Counter[Key]] = ()
+    is_scripted: bool = False
 
 
 class Comparison:
@@ -281,7 +283,7 @@ class Comparison:
             return self._describe_silent_driver(habit, activity)
         if self._is_cut_short(habit, activity) and accepted_us < activity.tries.last_us:
             text = f"{name} gave up before recovery was seen"
-            remedy = "let it continue after an error"
+            remedy = "let it continue after an error, and until after the last fault"
             return Change(Symptom.GAVE_UP, habit, text, remedy, since_us, is_final=self._has_exited(habit))
         others = (each for each in self._activities.values() if each.caller not in self._roles.drivers)
         has_seen_life = activity.latest or any(self._faults.is_after(each.tries.last_us) for each in others)
@@ -312,7 +314,8 @@ class Comparison:
         if not habit.successes:  # it gets nothing done without faults either, which makes the run vacuous
             return False
         has_fewer = activity.tries.count < _GAVE_UP_SHARE * habit.tries
-        return has_fewer and activity.tries.span_us < _GAVE_UP_SHARE * habit.span_us
+        is_unseen = self._moment.is_scripted and not activity.successes_after  # a timeout can fill the rest of its time
+        return has_fewer and (is_unseen or activity.tries.span_us < _GAVE_UP_SHARE * habit.span_us)
 
     # ---- workers ----------------------------------------------------------------------------------------------------
 

@@ -25,7 +25,7 @@ from cluster.user_systems.application.kinds import RECURRING_MIN
 _REST_MIN_US: Final[Micros] = 2 * SECOND  # in real time, a busy machine can hold up any program for a second
 _REST_FACTOR: Final = 1.5  # a loop's next pause can be somewhat longer than any so far
 # A leak that a fault has started needs time to empty a pool. This is as long as a cell of `faultline app` gives it.
-_TRIAL_US: Final[Micros] = 10 * SECOND
+_TRIAL_US: Final[Micros] = 12 * SECOND
 # These say that the caller was not let in, so they show nothing of the work. A sold-out shop's 409 does.
 _GATE_STATUSES: Final = ("401", "403", "408", "429")
 

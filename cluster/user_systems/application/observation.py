@@ -148,7 +148,8 @@ class RecoveryObservation:
             self._windows.append(successes - earlier)
             self._window_start = now_us, successes
             self._early_tasks = self._early_tasks or self._count_tasks()
-        moment = Moment(self._work, now_us, self._began_us, self._exits.list_ended_tables(), self._windows)
+        is_scripted = not self._options.is_cell and not self._faults.are_all_random
+        moment = Moment(self._work, now_us, self._began_us, self._exits.list_ended_tables(), self._windows, is_scripted)
         roles = Roles(self._servers, self._work)
         return Comparison(self._baseline, moment, roles, self._declarations, self._faults).list_changes()
 
@@ -225,7 +226,8 @@ class RecoveryObservation:
             self._changes = []
         self._unproven = Doubt(outage.text) if outage else recovery.describe_unproven()
         delay_us = troubled_us - self._faults.healed_us
-        if self._faults.has_begun and delay_us > AFTERMATH_US and not (self._changes or self._unproven.text):
+        has_worked = self._faults.has_begun and any(each.successes_after for each in self._work.activities)
+        if has_worked and delay_us > AFTERMATH_US and not (self._changes or self._unproven.text):
             self.notes.append(f"the application needed {delay_us // SECOND} s after the last fault to work as before")
 
     def _find_lasting_outage(self) -> Problem | None:

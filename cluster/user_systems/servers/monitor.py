@@ -153,7 +153,8 @@ class ServerMonitor:
                 if self._clock.lab_us >= deadline_us:
                     wait = f"{timeout_us / SECOND:g} s after the run ended"
                     text = f"{self._server.name} never recovered: {wait}, {reason}; {_SLOW_ADVICE}"
-                    self._outbox.report_problem(self._server.node, "recovery", text, ProblemKind.UNRECOVERED)
+                    kind = ProblemKind.UNRECOVERED if self._options.observes_recovery else ProblemKind.WARNING
+                    self._outbox.report_problem(self._server.node, "recovery", text, kind)
                     return
             await asyncio.sleep(ROLE_INTERVAL_S)
 

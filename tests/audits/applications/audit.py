@@ -134,11 +134,12 @@ def _run(variant, command, folder, settings):
         add_line(path, "server.buyer", 'on_exit = "restart"')
     arguments = build_arguments(command, variant, path, settings.seeds)
     report = run_faultline(arguments, folder, settings.launcher)
-    quote = _QUOTED_LINE.search(report["reason"])
+    reasons = [report["reason"], *(cell["reason"] for cell in report.get("cells", ()))]
+    quote = next(filter(None, map(_QUOTED_LINE.search, reasons)), None)
     if variant.harm is not Harm.NONE or report["verdict"] != "unknown" or not quote:
         return {"report": report}
     add_line(path, quote["table"], quote["line"])
-    return {"report": run_faultline(arguments, folder, settings.launcher), "advice": report["reason"]}
+    return {"report": run_faultline(arguments, folder, settings.launcher), "advice": quote.string}
 
 
 def format_report(judgements):

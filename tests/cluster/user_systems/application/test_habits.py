@@ -87,7 +87,7 @@ def test_cell_outlasts_its_fault_by_the_length_of_the_baseline():
 
 def test_run_without_a_difference_ends_after_its_trial_and_needs_no_control():
     stage = run_until_fault(work)
-    assert (end(stage, work, control=work), stage.control_count, stage.ending.notes) == (("", 11), 0, [])
+    assert (end(stage, work, control=work), stage.control_count, stage.ending.notes) == (("", 13), 0, [])
 
 
 def test_many_rare_kinds_need_not_be_seen_at_once():
@@ -99,7 +99,7 @@ def test_many_rare_kinds_need_not_be_seen_at_once():
     stage = run_until_fault(browse, rounds=40)
     result, waited_s = end(stage, browse, control=browse)
     assert (result, stage.control_count) == ("", 0)
-    assert waited_s <= 15  # the trial, and one round of all kinds
+    assert waited_s <= 17  # the trial, and one round of all kinds
 
 
 # ---- workers ---------------------------------------------------------------------------------------------------------
@@ -410,6 +410,20 @@ def test_driver_that_awaits_a_response_for_ever_is_unexplained():
     stage.talk(b"POST /orders HTTP/1.1\r\n\r\n")
     result, _ = end(stage, lambda stage: None, control=order)
     assert result.startswith("90 s after the last fault, user still gets no response; give its requests a timeout")
+
+
+def test_driver_that_quits_after_a_long_timeout_has_not_seen_recovery():
+    def control(stage):
+        if stage.now_us < 12 * SECOND:
+            order(stage)
+        elif USER not in stage.down:
+            stage.exit(0)
+
+    stage = run_until_fault(order)
+    stage.http(ORDER, None, after_s=5)
+    stage.exit(0)
+    assert end(stage, lambda stage: None, control)[0].startswith("user gave up before recovery was seen")
+    assert stage.ending.notes == []
 
 
 def test_redirect_of_the_struck_request_is_no_recovery():
