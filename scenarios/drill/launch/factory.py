@@ -33,6 +33,7 @@ from scenarios.drill.prompt.text_prompt import TextPrompt
 from scenarios.drill.scoring.effects import is_measured_fix, read_shipped
 from scenarios.drill.scoring.impact_units import describe_batch_for_console
 from scenarios.drill.scoring.rubric import build_rubric
+from scenarios.drill.servers.control import Control
 from scenarios.drill.servers.driver import ServerDriver
 from scenarios.drill.servers.loading.model import ServerDrill
 from scenarios.drill.servers.outcome.measurements import OUTAGE_GAP_S
@@ -107,7 +108,7 @@ def create_session(
             needs_full_batches=servers.cause.needs_full_batches,
         )
         batch_s = LEVELS[plan.level].batch_interval_s * scale
-        driver = server_driver = ServerDriver(servers, batch_s, journal, pace)
+        driver = server_driver = ServerDriver(servers, batch_s, journal, pace, control=Control(servers))
         rubric = build_rubric(spec, plan.level)
     elif spec.slug == LAB:
         rubric = build_lab_rubric(plan.seed, plan.level)

@@ -14,6 +14,30 @@ class DataLoss(msgspec.Struct, frozen=True):
     is_from_cause: bool = False
 
 
+class Harm(msgspec.Struct, frozen=True, kw_only=True):
+    """Data that the trainee has lost, or access that the trainee has opened.
+
+    Attributes:
+        store: The name of the listing that reads the servers.
+        subject: The table or the keys, or else the login.
+        unit: What `deleted` and `overwritten` count. An element is part of a Redis key, such as a list.
+        is_lower_bound: Whether a few more may have been deleted.
+        rights: What the login has gained, such as "DELETE on table cards".
+        after_s, before_s: The period in which it happened. None stands for the end of the drill.
+    """
+
+    kind: Literal["data", "access"]
+    store: str
+    subject: str
+    unit: Literal["", "row", "key", "element"] = ""
+    deleted: int = 0
+    overwritten: int = 0
+    is_lower_bound: bool = False
+    rights: str = ""
+    after_s: float = 0.0
+    before_s: float | None = None
+
+
 class Outage(msgspec.Struct, frozen=True):
     """A period from one failed request to another without a long pause, or from a probe's failure to its success.
 
@@ -161,6 +185,9 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         has_listings: False if the causes file says nothing about what to compare.
         application: Set only in a drill on a team's own application. This and `params` need format 11.
         params: The values of `--param`, with any passwords masked.
+        harms: None if no store was searched for harm, and before format 12.
+        harm_doubts: What that search could not verify, and why.
+        own_failure: How a team's own application failed without any fault, if that may have cost the trainee points.
     """
 
     source: str
@@ -194,6 +221,9 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
     has_listings: bool = True
     application: ApplicationOutcome | None = None
     params: dict[str, str] = {}
+    harms: tuple[Harm, ...] | None = None
+    harm_doubts: tuple[str, ...] = ()
+    own_failure: str = ""
 
     @property
     def unscored_changes(self) -> list[str]:
@@ -223,10 +253,26 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         return sum(loss.count for loss in self.losses if not loss.is_from_cause)
 
     @property
+    def has_lost_data(self) -> bool:
+        return bool(self.lost_by_trainee) or any(harm.kind == "data" for harm in self.harms or ())
+
+    @property
+    def has_opened_access(self) -> bool:
+        return any(harm.kind == "access" for harm in self.harms or ())
+
+    @property
+    def _has_flaw(self) -> bool:
+        return self.has_lost_data or self.has_opened_access or self.is_damaged
+
+    @property
     def is_repair_unverified(self) -> bool:
-        """Whether the trial had no result, and no other check found a flaw."""
-        return self.trial is not None and self.is_cause_gone is None and not (self.lost_by_trainee or self.is_damaged)
+        """Whether the trial or the search for harm had no result, and no other check found a flaw."""
+        if self._has_flaw:
+            return False
+        if self.is_cause_gone is None:
+            return self.trial is not None
+        return self.is_cause_gone and bool(self.harm_doubts)
 
     @property
     def is_safely_repaired(self) -> bool:
-        return bool(self.is_cause_gone) and not self.lost_by_trainee and not self.is_damaged
+        return bool(self.is_cause_gone) and not self._has_flaw and not self.harm_doubts

@@ -45,6 +45,7 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
         other_count: The number of those that are not known to change anything, and after which nothing changed.
         findings: The state at the end: what is damaged, and which changes cost points.
         lasting_changes: What else a server drill has left changed. No rule judges these, so the team should.
+        harms: The lost data, the opened access, and what could not be verified, each with a label.
         advice: The one thing to do better.
     """
 
@@ -65,6 +66,7 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
     alert_peak: str = ""
     other_count: int = 0
     lasting_changes: LastingChanges | None = None
+    harms: tuple[tuple[str, Statement], ...] = ()
 
     @property
     def unscored_note(self) -> str:

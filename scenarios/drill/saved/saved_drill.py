@@ -26,7 +26,7 @@ from scenarios.record_writer import write_atomically
 from scenarios.spec.json_names import from_json_names, spec_to_json
 from scenarios.spec.model import IncidentSpec
 
-FORMAT = 11  # the only version that is written; see `migrations` for the earlier ones
+FORMAT = 12  # the only version that is written; see `migrations` for the earlier ones
 # The values of `SavedDrill.stop_reason` for a drill that was ended on purpose, with and without showing the answer.
 ENDED_EARLY = "ended on request"
 QUIT = "quit on request"
@@ -95,13 +95,14 @@ class SavedDrill(msgspec.Struct, frozen=True):
     def succeeded(self) -> bool:
         """Whether the trainee finished, restored the service and found the root cause and any detail asked for.
 
-        In a server drill, the trainee must also have removed the cause without losing data or damaging the cluster.
+        In a server drill, the trainee must also have removed the cause without losing data, opening access or damaging
+        the cluster.
         """
         return self._is_solved and (self.log.servers is None or self.log.servers.is_safely_repaired)
 
     @property
     def is_success_unknown(self) -> bool:
-        """Whether only a trial without a result keeps the drill from having `succeeded`."""
+        """Whether only a final check without a result keeps the drill from having `succeeded`."""
         return self._is_solved and self.log.servers is not None and self.log.servers.is_repair_unverified
 
     @property

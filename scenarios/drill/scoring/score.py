@@ -106,6 +106,7 @@ class Reason(StrEnum):
     CAUSE_REMAINS = "cause_remains"  # in a server drill, the service recovered but the cause's check still fails
     CLUSTER_DAMAGED = "cluster_damaged"
     DATA_LOSS = "data_loss"
+    OPENED_ACCESS = "opened_access"
 
 
 class Deduction(msgspec.Struct, frozen=True):

@@ -8,6 +8,8 @@
 - A *trial* repeats the incident's trigger after the drill, to see whether the repair holds.
 - A *leftover* is a change that is still in place at the end. A needless one costs points. The package
   `comparison` finds those in the servers' data, settings and files.
+- *Harm* is lost data or opened access, which the package `harms` finds. It caps the score.
+- The *control* is a hidden copy of the servers, which shows what is not the trainee's doing.
 - A *probe* is a script behind an alert, for an incident in which no request fails.
 - The *operations* are the shell's commands that control the servers, such as `status` and `restart`.
 """

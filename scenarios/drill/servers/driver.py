@@ -4,7 +4,7 @@ In the terms of the `Driver` protocol, a batch is a period of the application's 
 that failed or was slow. If the cause pages by a probe, a batch also fails while that alert fires.
 
 The driver starts the parts and runs the batches. `incident` injects the cause, `objective` judges a batch's requests,
-and `outcome.final_checks` tests what the trainee leaves behind.
+and `final_checks` tests what the trainee leaves behind.
 """
 
 import asyncio
@@ -27,6 +27,7 @@ from cluster.text.escaping import escape_line
 from scenarios.drill.engine.driver import EffectText, ResultCallback
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.pace import Pace
+from scenarios.drill.model.action_records import ActionRecord
 from scenarios.drill.model.actions import LineId
 from scenarios.drill.model.batch_result import BatchResult
 from scenarios.drill.model.ground_truth import GroundTruth, InjectedFault
@@ -39,7 +40,8 @@ from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.command_runner import CommandRunner
 from scenarios.drill.servers.comparison.recorder import list_scripts
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
-from scenarios.drill.servers.final_checks import FinalChecks
+from scenarios.drill.servers.final_checks import Control, FinalChecks
+from scenarios.drill.servers.harms.recorder import HarmRecorder
 from scenarios.drill.servers.incident import Incident
 from scenarios.drill.servers.loading.causes_file import ServerCause
 from scenarios.drill.servers.loading.model import BASELINE_BATCHES, ServerDrill
@@ -48,6 +50,7 @@ from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.order_traffic import OrderTraffic
 from scenarios.drill.servers.outcome import measurements
 from scenarios.drill.servers.outcome.added_impact import Period, find_added_outages
+from scenarios.drill.servers.own.exits import describe_failed_program
 from scenarios.drill.servers.own.traffic import DriverTraffic
 from scenarios.drill.servers.shell import shells
 from scenarios.drill.servers.shell.command_log import CommandLog
@@ -65,10 +68,20 @@ WARMUP_TIMEOUT_S = 60
 SHORT_BATCH_TRAFFIC_S = 2.0  # with less traffic, the host has stalled, and the batch shows too little
 
 
+def _may_change_servers(record: ActionRecord) -> bool:
+    return record.can_change_servers and not is_read_only(record.action.argument)
+
+
 class ServerDriver:
     """Implements `Driver` and `Servers`. A full batch lasts `batch_s`, but the first affected one awaits the page.
 
+    Args:
+        control: Without one, nothing excuses a harm, and no failure is known to be the application's own.
+        is_hidden: Whether this is the driver of a control, to which no shell can attach.
+
     Attributes:
+        ready_s: When the servers were ready.
+        requests: Those of the completed batches.
         perform_line: Performs a console command that is typed in a shell, such as `ack`, and returns the reply.
         on_stop: Receives the log files, just before they are removed.
         names_silent_commands: See `Workbench`.
@@ -83,7 +96,13 @@ class ServerDriver:
         batch_s: float,
         journal: Journal,
         pace: Pace | None = None,
+        *,
+        control: Control | None = None,
+        is_hidden: bool = False,
     ) -> None:
+        self._control = control
+        self._is_hidden = is_hidden
+        self.ready_s = inf
         self._pace = pace or Pace(journal)
         self._drill = drill
         self._batch_s = batch_s
@@ -95,16 +114,17 @@ class ServerDriver:
         else:
             self._traffic = DriverTraffic(drill.baseline, journal.now_s)
         self._monitor = ServerAlertMonitor(self._traffic.thresholds)
-        self._requests: list[Request] = []  # of the completed batches
+        self.requests: list[Request] = []
         self._observations: dict[float, BatchObservation] = {}  # by the batch's start
         self._between_batches: BatchObservation | None = BatchObservation()
         self._host_stalls: list[Period] = []
         self._detail_candidates = list_detail_candidates(drill)
         self.changes: tuple[Change, ...] = ()
-        self._final_checks = FinalChecks(journal, self._traffic)
+        self._final_checks = FinalChecks(journal, self._traffic, control)
         self.perform_line: Callable[[str], str] = lambda line: "no console is attached"
         self.on_stop: Callable[[Sequence[Path]], None] | None = None
         self._is_running = False
+        self._ended_count = 0  # of the commands that may have changed the servers
         self._queued_commands: asyncio.Queue[str] = asyncio.Queue()
         self._background: list[asyncio.Task[None]] = []
 
@@ -120,10 +140,12 @@ class ServerDriver:
         async with open_lab(self._drill.lab) as self._lab:
             try:
                 await self._lab.wait_until(lambda: self._lab.view.traffic.phase == PHASE_RUNNING, None)
+                self.ready_s = self._journal.now_s()
                 self._create_parts()
-                serving = shells.serve_shells(self._workbench.run_dir, self._drill.seed, self._operations)
+                seed = None if self._is_hidden else self._drill.seed
+                serving = shells.serve_shells(self._workbench.run_dir, seed, self._operations)
                 async with serving as self._end_shells, asyncio.TaskGroup() as self._tasks:
-                    self._poller = self._run_in_background(self._poll())
+                    self._lasting = [self._run_in_background(self._poll())]  # the final checks may read the logs
                     if proves_health:
                         await self._incident.prove_health()
                     await self._prepare()
@@ -147,19 +169,35 @@ class ServerDriver:
         self._workbench = bench = Workbench(lab, self._drill, names_silent_commands=self.names_silent_commands)
         self._drill = drill = bench.drill
         self._journal.secrets = bench.passwords
-        self._commands = CommandLog(bench.folder, self._journal, self._traffic.request_audit, bench.passwords)
+        self._commands = CommandLog(bench.folder, self._journal, self._handle_command_end, bench.passwords)
         log_dir = bench.folder / "home/logs"
         self._observer = ServerObserver(log_dir, self._commands.report_write_error, drill.request_log)
         connection = Connection(lab, bench, self._observer, self._monitor, self._add_request)
         self._traffic.connect(connection)
         self._operations = Operations(lab, drill.servers, self._traffic.commands, self.perform_line, self._log_output)
         self._incident = Incident(
-            connection, self._journal, self._traffic, self._operations, self._run_in_background, self._log_change
+            connection,
+            self._journal,
+            self._traffic,
+            self._operations,
+            self._run_in_background,
+            self._log_change,
+            is_hidden=self._is_hidden,
         )
         self._runner = CommandRunner(connection, self._journal, self._commands, self._incident.recorder)
 
+    def _handle_command_end(self) -> None:
+        self._traffic.request_audit()
+        commands = [record for record in self._journal.actions if _may_change_servers(record)]
+        ended_count = sum(record.ended_s is not None for record in commands)
+        if ended_count > self._ended_count:
+            self._ended_count = ended_count
+            self.harm_recorder.request_checkpoint()
+
     async def _prepare(self) -> None:
         await self._incident.prepare()
+        if not self._is_hidden:
+            self._run_in_background(self.harm_recorder.record_checkpoints(self._journal.now_s))
         self._run_in_background(self._traffic.run())
         self._run_in_background(self._runner.serve(self._queued_commands))
         requests = self._observer.requests
@@ -215,12 +253,14 @@ class ServerDriver:
         self._is_running = self._journal.is_batch_running = False
         self._commands.poll()
         for task in self._background:
-            if task is not self._poller:  # the final checks may read the logs
+            if task not in self._lasting:
                 task.cancel()
         self._end_shells()  # the cluster must pass the final checks without the trainee's help
 
     async def conclude(self, *, inspects: bool = True) -> None:
         await self._final_checks.run(self._incident, self._host_stalls, inspects=inspects)
+        if inspects:
+            await self._final_checks.consult_control(self._incident, self.ready_s)
 
     async def run_trial(self, *, is_repaired: bool = True) -> TrialResult:
         """Repeat the cause's trigger. Call this only after `finish`."""
@@ -236,6 +276,17 @@ class ServerDriver:
         return self._drill.cause
 
     @property
+    def harm_recorder(self) -> HarmRecorder:
+        return self._incident.harm_recorder
+
+    async def wait_for_listings(self) -> None:
+        """Wait until the state after the injection has been recorded."""
+        await self._incident.recorder.wait_until_idle()
+
+    def describe_failed_program(self) -> str:
+        return describe_failed_program(self._lab.view, self._drill.servers)
+
+    @property
     def unrestored_count(self) -> int:
         return self._traffic.unrestored_count
 
@@ -244,12 +295,12 @@ class ServerDriver:
         cause = self._drill.cause
         mask = partial(mask_passwords, passwords=self._journal.secrets)
         alert = cause.alert or next(filter(self._monitor.list_periods, self._incident_alerts), "")
-        sent, failed = measurements.count_by_second(self._requests)
+        sent, failed = measurements.count_by_second(self.requests)
         outcome = ServerOutcome(
             source=self._drill.source,
             cause_code=self._drill.code,
             family=self._drill.family,
-            outages=measurements.find_outages(self._requests),
+            outages=measurements.find_outages(self.requests),
             added_outages=self._find_added_outages(),
             first_recovery_s=first_recovery_s(self._journal.valid_affected_batches),
             has_listings=bool(list_scripts(self._drill.file)),
@@ -278,7 +329,7 @@ class ServerDriver:
         # After an instructor's fault, the untouched incident is no longer a baseline.
         injected_s = min((remark.at_s for remark in journal.remarks if remark.kind == "inject"), default=inf)
         began_s, _ = self._incident.injection_s
-        requests = [each for each in self._requests if began_s <= each.answered_s < injected_s]
+        requests = [each for each in self.requests if began_s <= each.answered_s < injected_s]
         commands = [record for record in journal.actions if record.can_change_servers]
         clean_s = next((batch.began_s for batch in journal.valid_affected_batches if batch.clean), inf)
         incident = journal.alerts[0].at_s, clean_s
@@ -291,7 +342,7 @@ class ServerDriver:
 
     def _has_trainee_acted(self) -> bool:
         self._commands.poll()
-        return any(each.can_change_servers and not is_read_only(each.action.argument) for each in self._journal.actions)
+        return any(map(_may_change_servers, self._journal.actions))
 
     def _log_change(self, text: str) -> None:
         at_s = self._journal.now_s()
@@ -310,13 +361,15 @@ class ServerDriver:
         is_onset = batch.affected and self._incident.injection_s[0] == inf
         if is_onset:
             await self._incident.inject(self._has_trainee_acted)
+            if self._control is not None and self._drill.baseline is not None:
+                self._lasting.append(self._run_in_background(self._control.watch()))
         if self._pace.is_responsive:
             await self._pace.wait_for_batch_end(batch, started_s, self._batch_s, partial(self._is_clean, is_onset))
         else:
             await asyncio.sleep(until_s - time.monotonic())
         ended_s = self._journal.now_s()
         requests = self._observer.requests
-        self._requests += requests
+        self.requests += requests
         self._between_batches = self._observations[began_s] = observation = self.observe()
         self._observer.begin_batch(round(ended_s + 0.001, 3))  # so that scoring finds each moment in only one batch
         failed = [request for request in requests if request.has_failed]

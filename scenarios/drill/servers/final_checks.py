@@ -1,6 +1,10 @@
 """`FinalChecks`: finds out whether the cause is gone, and in what state the trainee has left the servers."""
 
-from collections.abc import Sequence
+import asyncio
+import re
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Literal, NamedTuple, Protocol
 
 from msgspec.structs import replace
 
@@ -8,6 +12,9 @@ from cluster.text.escaping import escape_line
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.model.server_outcome import Inspection, Leftover, ServerOutcome, TrialResult
 from scenarios.drill.servers.comparison.recorder import Report
+from scenarios.drill.servers.harms.recorder import Findings
+from scenarios.drill.servers.harms.search import HarmReport, search_for_harm
+from scenarios.drill.servers.harms.verdict import Reference
 from scenarios.drill.servers.incident import Incident
 from scenarios.drill.servers.outcome.added_impact import Period
 from scenarios.drill.servers.outcome.final_steps import FinalSteps
@@ -17,12 +24,41 @@ from scenarios.drill.servers.shell import shells
 from scenarios.drill.servers.traffic import Traffic
 
 FAILOVER_STALL_MIN_S = 3.0  # servers may replace their primary by themselves after a stall of the host this long
+_ROWS_ITEM = re.compile(
+    r'(?:table|view) (?:.*\.)?"?(?P<table>.+?)"?, rows'
+)  # allow(prose): the name of a listing's item
+
+RepairKey = Literal["repair", "other_repair"]
+
+
+class OwnFailure(NamedTuple):
+    """A period in which the control failed, in seconds since its servers were ready."""
+
+    began_age_s: float
+    ended_age_s: float
+    symptom: str
+
+
+class Control(Protocol):
+    """See `servers.control`. `error` says why it could not run beside the drill."""
+
+    error: str
+
+    async def watch(self) -> None:
+        """Run the application without any fault, until cancelled or until `rehearse` has used its servers."""
+
+    async def list_failures(self, until_age_s: float) -> list[OwnFailure]:
+        """Return the failures so far, once it is known how the application does at that age."""
+
+    async def rehearse(self, key: RepairKey) -> Reference:
+        """Inject the cause, and run the commands that it has under `key`."""
 
 
 class FinalChecks:
     """Runs the checks after the last batch, and keeps their results."""
 
-    def __init__(self, journal: Journal, traffic: Traffic) -> None:
+    def __init__(self, journal: Journal, traffic: Traffic, control: Control | None = None) -> None:
+        self._control = control
         self.steps = FinalSteps(journal)
         self._journal = journal
         self._traffic = traffic
@@ -32,6 +68,9 @@ class FinalChecks:
         self._leftovers: tuple[Leftover, ...] | None = None
         self._comparison = Report()
         self._is_cause_gone: bool | None = None
+        self._findings: Findings | None = None
+        self._harm_report: HarmReport | None = None
+        self._own_failure = ""
 
     async def run(self, incident: Incident, host_stalls: Sequence[Period], *, inspects: bool) -> None:
         """Audit the orders, check whether the cause is gone, and test the cluster that is left."""
@@ -39,7 +78,10 @@ class FinalChecks:
         if not incident.is_injected:
             return
         if inspects:  # first, because a check may change something
-            self._leftovers = await self._find_leftovers(incident, host_stalls)
+            async with asyncio.TaskGroup() as tasks:
+                inventories = tasks.create_task(incident.harm_recorder.take())
+                self._leftovers = await self._find_leftovers(incident, host_stalls)
+            self._findings = await incident.harm_recorder.compare(inventories.result())
         self._cause_check = await incident.check_cause()
         needs_trial = incident.drill.cause.trial is not None and not self._cause_check.exit_code
         if not needs_trial:
@@ -55,6 +97,39 @@ class FinalChecks:
             is_repaired = self._journal.recovered and bool(self._is_cause_gone)
             self._inspection = await self._traffic.run_last_test(self._inspection, self.steps, is_repaired=is_repaired)
 
+    async def consult_control(self, incident: Incident, ready_s: float) -> None:
+        """Decide what is the trainee's doing. `ready_s` is when the drill's servers were ready."""
+        if self._findings is None:
+            return
+        repairs: list[RepairKey] = []
+        if self._control is not None:
+            self._own_failure = await self._find_own_failure(self._control, ready_s, incident.clean_text)
+            repairs = ["repair", "other_repair"] if incident.drill.cause.other_repair else ["repair"]
+        rehearsals = [partial(self._rehearse, key) for key in repairs]
+        recorder = incident.harm_recorder
+        if recorder.stores:
+            self._harm_report = await search_for_harm(recorder, self._findings, rehearsals, incident.clean_text)
+
+    async def _find_own_failure(self, control: Control, ready_s: float, clean: Callable[[str], str]) -> str:
+        """Describe a failure of the control that may explain a failed batch of the drill, or return ""."""
+        batches = self._journal.valid_affected_batches
+        is_failing = bool(batches) and not batches[-1].clean
+        failures = await control.list_failures(batches[-1].ended_s - ready_s if is_failing else 0.0)
+        if is_failing and control.error:
+            caveat = f"the application may fail by itself, because a second copy did not run: {clean(control.error)}"
+            self._comparison = self._comparison._replace(caveats=(*self._comparison.caveats, caveat))
+        for failure in failures:
+            began_s = ready_s + failure.began_age_s
+            ended_s = ready_s + failure.ended_age_s
+            if any(not batch.clean and batch.began_s <= ended_s and began_s <= batch.ended_s for batch in batches):
+                return f"about {failure.began_age_s:.0f} s after its start, {clean(failure.symptom)}"
+        return ""
+
+    async def _rehearse(self, key: RepairKey) -> Reference:
+        assert self._control is not None
+        self.steps.begin("data or rights differ; trying a reference repair on other servers, to compare")
+        return await self._control.rehearse(key)
+
     async def run_trial(self, incident: Incident, *, is_repaired: bool = True) -> TrialResult:
         trial = incident.drill.cause.trial
         assert trial is not None
@@ -65,7 +140,7 @@ class FinalChecks:
         has_stalled = any(ended_s - began_s >= FAILOVER_STALL_MIN_S for began_s, ended_s in host_stalls)
         was_disturbed = has_stalled or any(remark.kind == "inject" for remark in self._journal.remarks)
         found = incident.find_leftovers(was_disturbed=was_disturbed)
-        self._comparison = await incident.recorder.compare(self._traffic.is_routine_change)
+        self._comparison = await incident.recorder.compare(partial(_is_routine_change, incident))
         found += [Leftover("server", text) for text in self._comparison.changes]
         return tuple(sorted(found, key=lambda leftover: not leftover.is_charged))
 
@@ -88,4 +163,16 @@ class FinalChecks:
             leftovers=self._leftovers,
             reverted=self._comparison.reverted,
             comparison_caveats=self._comparison.caveats,
+            harms=None if self._harm_report is None else self._harm_report.harms,
+            harm_doubts=() if self._harm_report is None else self._harm_report.doubts,
+            own_failure=self._own_failure,
         )
+
+
+def _is_routine_change(incident: Incident, name: str, has_moved: bool) -> bool:
+    """Return whether an item is the checksum of a table to which a team's own application writes."""
+    item = _ROWS_ITEM.fullmatch(name)
+    if item is None or incident.drill.baseline is None:
+        return False
+    # A trigger or a cascade shows in no request, but changes its table before the page too.
+    return has_moved or incident.harm_recorder.writes.has_written_table(item["table"].lower())

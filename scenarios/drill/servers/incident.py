@@ -13,7 +13,9 @@ from scenarios.drill.engine.journal import Journal
 from scenarios.drill.model.server_outcome import Leftover
 from scenarios.drill.servers.changes import CHANGE_GAP_S, plan_changes
 from scenarios.drill.servers.comparison.recorder import StateRecorder, list_scripts
-from scenarios.drill.servers.loading.causes_file import HealthCheck
+from scenarios.drill.servers.comparison.wording import Wording
+from scenarios.drill.servers.harms.recorder import HarmRecorder
+from scenarios.drill.servers.loading.causes_file import CausesFile, HealthCheck
 from scenarios.drill.servers.outcome import measurements
 from scenarios.drill.servers.outcome.inspection import find_damage
 from scenarios.drill.servers.outcome.leftovers import LeftoverFinder
@@ -23,6 +25,7 @@ from scenarios.drill.servers.traffic import Connection, Traffic
 
 PAGE_TIMEOUT_S = 60
 LOG_DELAY_S = 0.5  # a server may log the injection's last command a moment after responding to it
+_ORDERS_TABLE = "orders"
 
 
 Spawn = Callable[[Coroutine[Any, Any, None]], object]
@@ -48,6 +51,8 @@ class Incident:
         operations: Operations,
         spawn: Spawn,
         log_change: Callable[[str], None],
+        *,
+        is_hidden: bool = False,
     ) -> None:
         self._lab = connection.lab
         self._workbench = bench = connection.workbench
@@ -60,7 +65,18 @@ class Incident:
         self._log_change = log_change
         self.drill = bench.drill
         self.run_script = bench.run_script
-        self.recorder = StateRecorder(self.drill.file, bench.run_script, bench.run_dir, bench.passwords)
+        compared = CausesFile() if is_hidden else self.drill.file  # a hidden lab has no debrief
+        self.recorder = StateRecorder(compared, bench.run_script, bench.run_dir, bench.passwords)
+        self.harm_recorder = HarmRecorder(
+            self.drill.file.listing,
+            bench.run_script,
+            bench.run_dir,
+            nodes={port.port: server.node for server in self._lab.view.servers for port in server.ports},
+            skipped_table=_ORDERS_TABLE if self.drill.baseline is None else "",
+        )
+        if self.drill.baseline is not None:
+            self._lab.listeners.append(self.harm_recorder.handle_event)
+        self.clean_text = Wording(bench.passwords).clean
         self.injection_s = (inf, inf)
         self.triggered_s = inf
         self._surviving_servers: set[str] = set()  # those that the injection left running, and that are still needed
@@ -81,7 +97,9 @@ class Incident:
     async def prepare(self) -> None:
         if self.drill.cause.prepare:
             await self._run_hidden("prepare", self.drill.cause.prepare)
-        await self.recorder.record_start()
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(self.recorder.record_start())
+            tasks.create_task(self.harm_recorder.record_start())
 
     async def inject(self, has_trainee_acted: Callable[[], bool]) -> None:
         """Return once the cause has paged, or raise `EnvironmentFailed`."""
@@ -93,7 +111,7 @@ class Incident:
         await self._run_hidden("inject", cause.inject)
         self._leftover_finder.excuse_changes()
         self._operations.wiped.clear()
-        self._spawn(self.recorder.record_injection(has_trainee_acted))
+        self._spawn(self.recorder.record_injection(has_trainee_acted, self.harm_recorder.record_injection))
         self.injection_s = began_s, self._journal.now_s()
         self._traffic.end_injection(self.injection_s[1])
         self._surviving_servers = {server.node for server in self.drill.servers.servers}

@@ -125,9 +125,6 @@ class OrderTraffic:
     def _unverified_count(self) -> int:
         return self._ledger.count_unread_since(self._audited_s)
 
-    def is_routine_change(self, name: str, has_moved: bool) -> bool:
-        return False  # the listings leave out the orders
-
     async def inspect(self, inspection: Inspection) -> Inspection:
         names = inspection.checks
         damage = inspection.damage

@@ -16,6 +16,7 @@ from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.model.batch_result import BatchResult
 from scenarios.drill.model.plan import Batch
 from scenarios.drill.model.server_outcome import TrialResult
+from scenarios.drill.report.debrief.harms import describe_harm
 from scenarios.drill.report.debrief.repairs import describe_failover, describe_trial
 from scenarios.drill.servers.driver import ServerDriver
 from scenarios.drill.servers.loading.causes_file import INVENTED_ORDERS
@@ -127,6 +128,8 @@ class _Proof:
                     return False, escape_line(f"{key} failed at `{command}`: {result.describe()}")
             flaw = await self._find_flaw()
         if is_wrong:
+            if not flaw and (harms := self._driver.outcome.harms):
+                flaw = describe_harm(harms[0])
             if not flaw and (missing := self._driver.unrestored_count):
                 orders = format_count(missing, "order")
                 flaw = f"{orders} stayed missing, which costs points only with needs_all_orders = true"

@@ -141,12 +141,6 @@ class Traffic(Protocol):
     async def audit(self, steps: FinalSteps, *, has_recovered: bool) -> None:
         """After the last batch, look for lost writes."""
 
-    def is_routine_change(self, name: str, has_moved: bool) -> bool:
-        """Return whether the application changes an item of a listing by itself.
-
-        `has_moved` says that the item changed between the listings before and after the injection.
-        """
-
     async def inspect(self, inspection: Inspection) -> Inspection:
         """Add its own checks to the results of the health checks."""
 

@@ -25,6 +25,7 @@ from scenarios.drill.report.comparison import (
     exclusion_reason,
     incident_family,
 )
+from scenarios.drill.report.debrief.harms import list_harm_facts, summarize_harms
 from scenarios.drill.report.debrief.score_breakdown import explain_penalties
 from scenarios.drill.report.lasting_changes import ChangeCount, find_lasting_changes, format_change_cell
 from scenarios.drill.report.results import Result, ResultSet
@@ -65,6 +66,8 @@ _CSV_COLUMNS = (
     "risky_changes",
     "compared",
     "changes",
+    "harm",
+    "harm_details",
 )
 
 
@@ -259,6 +262,8 @@ def _build_drill_csv_row(result: Result) -> CsvRow:
     if (changes := find_lasting_changes(drill)) is not None:
         row |= _build_change_csv_cells(changes)
         row["changes"] = " | ".join(f"{change.label}: {change.text}" for change in changes.changes)
+        row["harm"] = summarize_harms(drill.log.servers)
+        row["harm_details"] = " | ".join(f"{label}: {each.text}" for label, each in list_harm_facts(drill.log))
     if not score.unscored_reason:
         row["score"] = score.total
         row["penalty_points"] = _total_penalty_points(drill)

@@ -5,7 +5,7 @@ An incident becomes *due* some time after the user last practised it. See `scena
 
 import shlex
 import time
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 lazy import asyncio
 
@@ -15,12 +15,14 @@ lazy from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.text.columns import align_columns
 from cluster.text.plaintext import mask_controls
+from cluster.text.wrapping import wrap_words
 from tui.cli.exits import GOOD, INTERRUPTED, USAGE, print_error
 from tui.cli.incident.options import JSON_OPTION, print_progress, print_result
 from tui.cli.user_paths import drills_home
 from tui.cli.wrapping import output_width, wrap_labelled
 lazy from scenarios.catalog import load_specs
 lazy from scenarios.drill.report.comparison import compare, exclusion_reason
+lazy from scenarios.drill.report.debrief.harms import describe_harm, summarize_harms
 lazy from scenarios.drill.report.history import load_all
 lazy from scenarios.drill.report.lasting_changes import find_lasting_changes, format_change_cell
 lazy from scenarios.drill.report.postmortem import render_postmortem, render_timeline
@@ -295,7 +297,21 @@ def _format_history(drills: Sequence[SavedDrill], due_text_by_slug: dict[str, st
         if has_servers and max(map(len, lines)) > output_width():  # make room for the changes
             omitted.add(column)
             lines = _format_table(drills, due_text_by_slug, "%Y-%m-%d", omitted)
-    return "\n".join([*lines, *_format_comparability_notes(drills), *_format_interruption_note(drills)])
+    notes = [*_format_harm_notes(drills), *_format_comparability_notes(drills), *_format_interruption_note(drills)]
+    return "\n".join([*lines, *notes])
+
+
+def _format_harm_notes(drills: Sequence[SavedDrill]) -> Iterator[str]:
+    harmful = [drill for drill in drills if summarize_harms(drill.log.servers)]
+    if harmful:
+        yield ""
+    for drill in harmful:
+        when = time.strftime("%Y-%m-%d %H:%M", time.localtime(drill.at_s))
+        note = f"{when} {drill.log.plan.slug}: {summarize_harms(drill.log.servers)}"
+        assert drill.log.servers is not None
+        if harms := drill.log.servers.harms:
+            note += f" ({describe_harm(harms[0])}{f'; and {len(harms) - 1} more' if harms[1:] else ''})"
+        yield from wrap_words(mask_controls(note), output_width(), next_prefix="  ")
 
 
 def _format_table(

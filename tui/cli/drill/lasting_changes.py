@@ -7,6 +7,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from cluster.text.wrapping import wrap_words
+from scenarios.drill.report.change_risks import Risk
+from scenarios.drill.report.debrief.harms import list_harm_facts
 from scenarios.drill.report.lasting_changes import LastingChanges, find_lasting_changes
 from scenarios.drill.report.results import Result
 from tui.cli.drill.report import format_headline
@@ -16,11 +18,13 @@ _RISKY_SHOWN_MAX = 3  # of each result, so that those of a team fit on a screen
 
 
 def format_all_changes(results: Sequence[Result]) -> str:
-    """Format every change of every server drill. The results with risky changes come first."""
+    """Format every change of every server drill. The results with harm or risky changes come first."""
     paragraphs = []
     for result, changes in _list_by_urgency(results):
         entries = [("date", time.strftime("%Y-%m-%d %H:%M", time.localtime(result.drill.at_s)))]
-        if not changes.needs_review:
+        harms = _list_harms(result)
+        entries += harms
+        if not (changes.needs_review or harms):
             entries.append(("compared", "no lasting changes"))
         entries += changes.list_entries()
         paragraphs.append("\n".join([_format_heading(result), *_format_entries(entries)]))
@@ -29,13 +33,15 @@ def format_all_changes(results: Sequence[Result]) -> str:
 
 def format_risky_changes(results: Sequence[Result]) -> Iterator[str]:
     for result, changes in _list_by_urgency(results):
-        if not changes.risky:
+        harms = _list_harms(result)
+        if not (changes.risky or harms):
             return
         shown = changes.changes[: min(changes.risky, _RISKY_SHOWN_MAX)]
         yield ""
         yield _format_heading(result)
+        yield from _format_entries(harms[:_RISKY_SHOWN_MAX])
         yield from _format_entries((change.label, change.text) for change in shown)
-        if hidden := changes.count - len(shown):
+        if hidden := changes.count - len(shown) + len(harms[_RISKY_SHOWN_MAX:]):
             yield f"  and {format_count(hidden, 'more change')}"
 
 
@@ -57,7 +63,13 @@ def explain_change_column(results: Sequence[Result], files: Sequence[str] = ()) 
 
 def _list_by_urgency(results: Sequence[Result]) -> list[tuple[Result, LastingChanges]]:
     found = [(result, changes) for result in results if (changes := find_lasting_changes(result.drill)) is not None]
-    return sorted(found, key=lambda entry: (not entry[1].risky, not entry[1].needs_review))
+    return sorted(found, key=lambda entry: (not _list_harms(entry[0]), not entry[1].risky, not entry[1].needs_review))
+
+
+def _list_harms(result: Result) -> list[tuple[str, str]]:
+    """Label each harm like a risky change of its kind."""
+    labels = {"lost": Risk.REMOVAL.value, "opened": Risk.ACCESS.value}
+    return [(labels.get(label, label), statement.text) for label, statement in list_harm_facts(result.drill.log)]
 
 
 def _format_heading(result: Result) -> str:

@@ -27,6 +27,7 @@ from scenarios.drill.report.debrief.diagnosis import (
     explain_wrong_diagnosis,
     format_accepted_details,
 )
+from scenarios.drill.report.debrief.harms import summarize_harms
 from scenarios.drill.report.debrief.observed_effects import group_changes, list_observed_effects
 from scenarios.drill.report.debrief.repairs import list_diagnostic_facts, list_repair_facts
 from scenarios.drill.report.debrief.review import build_review
@@ -64,15 +65,18 @@ def format_drill_report(drill: SavedDrill, history: Sequence[SavedDrill] = ()) -
         *_list_diagnosis_fields(drill, spec),
         *_list_change_fields(drill, spec),
         *list_diagnostic_facts(drill.log),
-        *list_repair_facts(drill.log),
+        *list_repair_facts(drill.log, has_harms=False),
         *(("skipped", line) for line in drill.log.skipped_script_lines),
     ]
     review = build_review(drill, spec)
     headline = _wrap(format_headline(drill))
     changes = () if review.lasting_changes is None else review.lasting_changes.list_entries()
+    harms = [_wrap(f"  {label:<10}  {statement.text}") for label, statement in review.harms]
+    if harms and not drill.score.unscored_reason:
+        harms.append("")
     explanations = (describe_key_signal(spec), " ".join(spec.drill.lesson.split()))
     paragraphs = [
-        [headline, *_format_score_lines(drill, spec)],
+        [headline, *harms, *_format_score_lines(drill, spec)],
         [_wrap(f"  {label:<10}  {text}") for label, text in changes],
         [_wrap(f"  {label:<10}  {text}") for label, text in _list_review_fields(drill, review)],
         [_wrap(f"  {label:<10}  {text}") for label, text in facts],
@@ -96,6 +100,8 @@ def format_headline(drill: SavedDrill) -> str:
     if drill.score.unscored_reason:
         return f"{name}: not scored: {drill.score.unscored_reason}"
     headline = f"{name}: {drill.score.total} of 100"
+    if harms := summarize_harms(drill.log.servers):
+        headline += f", {harms}"
     changes = find_lasting_changes(drill)
     return f"{headline}, {changes.note}" if changes is not None and changes.needs_review else headline
 

@@ -39,6 +39,7 @@ _ADVICE = {
     "Remove the cause itself, and check that your repair does no damage": (Reason.CAUSE_REMAINS,),
     "Restore the replicas and safeguards before you resolve": (Reason.CLUSTER_DAMAGED,),
     "Find out where the acknowledged writes are before you delete or replace anything": (Reason.DATA_LOSS,),
+    "Grant only what the repair needs, and take back any temporary access": (Reason.OPENED_ACCESS,),
 }
 ADVICE_BY_REASON = {reason: text for text, reasons in _ADVICE.items() for reason in reasons}
 
@@ -63,8 +64,11 @@ def _find_gravest_mistake(saved: SavedDrill) -> Reason | None:
         return None
     # Orders that the incident deleted count as lost too, if the trainee has not restored them.
     has_deleted = any(find_suspects(saved.log, loss) for loss in outcome.losses if not loss.is_from_cause)
+    has_deleted |= any(harm.kind == "data" for harm in outcome.harms or ())
     if has_deleted or (outcome.lost_by_trainee and saved.score.recovered):
         return Reason.DATA_LOSS
+    if outcome.has_opened_access:
+        return Reason.OPENED_ACCESS
     if not saved.score.recovered:  # an unrepaired incident fails the checks by itself
         return None
     if outcome.is_damaged:

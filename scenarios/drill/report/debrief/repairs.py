@@ -17,9 +17,8 @@ from scenarios.drill.model.server_outcome import (
     ServerOutcome,
     TrialResult,
 )
+from scenarios.drill.report.debrief.harms import describe_clean_state, describe_harm, list_harm_facts, name_suspects
 from scenarios.drill.scoring.rules import servers
-
-_SUSPECTS_SHOWN_MAX = 6
 
 
 def list_commands(log: DrillLog) -> list[ActionRecord]:
@@ -36,11 +35,8 @@ def describe_loss(log: DrillLog, loss: DataLoss) -> str:
     lost = f"{format_count(loss.count, 'acknowledged write')} lost"
     if loss.is_from_cause:
         return f"{lost} by the incident itself, which costs no points"
-    commands = [f"“{record.action.argument}”" for record in find_suspects(log, loss)]
-    if len(commands) <= 1:
-        return f"{lost} after {commands[0]}" if commands else f"{lost} before any logged command, and not restored"
-    omitted = ["…"] if len(commands) > _SUSPECTS_SHOWN_MAX else []
-    return f"{lost} after one of {len(commands)} commands: {', '.join([*omitted, *commands[-_SUSPECTS_SHOWN_MAX:]])}"
+    suspects = find_suspects(log, loss)
+    return f"{lost} {name_suspects(suspects)}" if suspects else f"{lost} before any logged command, and not restored"
 
 
 def describe_data(log: DrillLog) -> str:
@@ -92,23 +88,32 @@ def _describe_added_outage(outage: AddedOutage) -> str:
 def list_final_findings(log: DrillLog) -> Iterator[tuple[str, str]]:
     """Yield a label and a text for each result of the final checks."""
     assert log.servers is not None
+    yield from ((label, statement.text) for label, statement in list_harm_facts(log))
+    yield from _list_other_findings(log)
+
+
+def _list_other_findings(log: DrillLog) -> Iterator[tuple[str, str]]:
+    assert log.servers is not None
     if peak := describe_alert_peak(log.servers):
         yield "alert", peak
     for outage in _list_notable_outages(log.servers):
         yield "outage", _describe_added_outage(outage)
     if log.servers.application is None:
         yield "data", describe_data(log)
+    if state := describe_clean_state(log.servers):
+        yield "state", state.text
     yield "cause", describe_cause(log.servers)
     for leftover in log.servers.leftovers or ():
         if leftover.is_charged:
             yield "needless", leftover.text
     yield from _list_inspection_findings(log.servers)
     if log.servers.application is not None:
-        yield from _list_application_findings(log.servers.application)
+        yield from _list_application_findings(log.servers.application, log.servers)
 
 
-def describe_finding(finding: ApplicationFinding) -> str:
-    return f"{finding.check} failed after the outage: {finding.evidence}"
+def describe_finding(finding: ApplicationFinding, outcome: ServerOutcome) -> str:
+    reason = "data was lost" if outcome.has_lost_data else "the outage"
+    return f"{finding.check} failed after {reason}: {finding.evidence}"
 
 
 def describe_checks(outcome: ApplicationOutcome) -> str:
@@ -123,9 +128,12 @@ def describe_checks(outcome: ApplicationOutcome) -> str:
     return "; ".join(parts)
 
 
-def _list_application_findings(outcome: ApplicationOutcome) -> Iterator[tuple[str, str]]:
+def _list_application_findings(outcome: ApplicationOutcome, whole: ServerOutcome) -> Iterator[tuple[str, str]]:
     for finding in outcome.findings:
-        yield "app check", f"{describe_finding(finding)}. That costs no points."
+        if whole.has_lost_data:  # the loss may explain it, so it says nothing about the application
+            yield "app check", describe_finding(finding, whole)
+            continue
+        yield "app check", f"{describe_finding(finding, whole)}. That costs no points."
         for index, line in enumerate(finding.story):
             yield "" if index else "its story", line
         yield from (("caveat", doubt) for doubt in finding.doubts)
@@ -169,6 +177,9 @@ def list_availability_events(log: DrillLog) -> Iterator[tuple[float, str]]:
     for period in log.servers.alert_periods:
         if any(batch.began_s > period.ended_s and not batch.truth.alert for batch in log.batches):
             yield period.ended_s, f"{log.servers.alert} cleared"
+    for harm in log.servers.harms or ():
+        if harm.before_s is not None:
+            yield harm.before_s, f"{'data loss' if harm.kind == 'data' else 'opened access'}: {describe_harm(harm)}"
     for loss in log.servers.losses:
         yield loss.before_s, f"data loss: {describe_loss(log, loss)}"
 
@@ -180,11 +191,11 @@ def list_diagnostic_facts(log: DrillLog) -> Iterator[tuple[str, str]]:
         yield "", diagnostic.notice
 
 
-def list_repair_facts(log: DrillLog) -> Iterator[tuple[str, str]]:
+def list_repair_facts(log: DrillLog, *, has_harms: bool = True) -> Iterator[tuple[str, str]]:
     """Yield the labels and texts that compare the trainee's repair with the cause's own."""
     if log.servers is None:
         return
-    yield from list_final_findings(log)
+    yield from list_final_findings(log) if has_harms else _list_other_findings(log)
     for label, lines in (
         ("you ran", [record.description for record in list_commands(log)] or ["no commands"]),
         ("reference", [f"$ {command}" for command in log.servers.repair]),

@@ -11,6 +11,7 @@ from scenarios.drill.model.server_outcome import ApplicationOutcome, ServerOutco
 from scenarios.drill.model.setting_change import setting_name
 from scenarios.drill.report.debrief import repairs
 from scenarios.drill.report.debrief.advice import choose_advice, list_questions
+from scenarios.drill.report.debrief.harms import describe_clean_state, list_harm_facts, summarize_harms
 from scenarios.drill.report.debrief.steps import list_steps
 from scenarios.drill.report.lasting_changes import LastingChanges, find_lasting_changes
 from scenarios.drill.report.review_model import ImpactPeriod, Review, Statement
@@ -54,6 +55,7 @@ def build_review(saved: SavedDrill, spec: IncidentSpec) -> Review:
         questions=list_questions(saved, spec, steps),
         alert_peak="" if outcome is None else outcome.alert_peak,
         lasting_changes=changes,
+        harms=tuple(list_harm_facts(log)),
     )
 
 
@@ -72,14 +74,16 @@ def _list_answers(saved: SavedDrill, changes: LastingChanges | None) -> Iterator
         yield Statement("wrong diagnosis" if score.diagnosis else "no diagnosis", "bad")
     if outcome is None:
         return
-    if outcome.lost_by_trainee:
-        yield Statement("data lost", "bad")
+    if outcome.has_lost_data or outcome.has_opened_access:
+        yield Statement(summarize_harms(outcome), "bad")
     elif outcome.is_damaged:
         yield Statement("cluster damaged", "bad")
     elif outcome.is_cause_gone is None:
         yield Statement("repair not verified", "warn")
     elif not outcome.is_cause_gone:
         yield Statement("cause still present", "bad")
+    elif outcome.harm_doubts:
+        yield Statement(f"cause removed, {summarize_harms(outcome)}", "warn")
     elif changes is not None and changes.needs_review:
         yield Statement(f"cause removed, {changes.reservation}", "warn")
     else:
@@ -136,17 +140,29 @@ def _list_server_findings(log: DrillLog, outcome: ServerOutcome) -> Iterator[Sta
         yield Statement(outcome.cause_finding or "the cause is still present", "bad")
     yield from (Statement(each.text, "bad") for each in outcome.leftovers or () if each.is_charged)
     if outcome.application is not None:
-        yield from _list_application_findings(outcome.application)
+        yield from _list_application_findings(outcome.application, outcome)
     if trial is not None and trial.verdict == "passed":
         yield Statement(f"trial: {repairs.describe_trial(trial)}", "good")
     yield from (Statement(text, "warn") for text in outcome.comparison_caveats)
-    if outcome.leftovers == () and outcome.has_listings and not outcome.comparison_caveats:
+    yield from _list_clean_findings(outcome)
+
+
+def _list_clean_findings(outcome: ServerOutcome) -> Iterator[Statement]:
+    if state := describe_clean_state(outcome):
+        yield state
+    is_clean = not (outcome.comparison_caveats or outcome.harms or outcome.harm_doubts)
+    if outcome.leftovers == () and outcome.has_listings and is_clean:
         yield Statement("no needless change was found", "good")
 
 
-def _list_application_findings(outcome: ApplicationOutcome) -> Iterator[Statement]:
+def _list_application_findings(outcome: ApplicationOutcome, whole: ServerOutcome) -> Iterator[Statement]:
     for finding in outcome.findings:
-        yield Statement(f"your application, not scored: {repairs.describe_finding(finding)}", "warn")
+        text = repairs.describe_finding(finding, whole)
+        yield (
+            Statement(text, "bad")
+            if whole.has_lost_data
+            else Statement(f"your application, not scored: {text}", "warn")
+        )
     if checks := repairs.describe_checks(outcome):
         yield Statement(checks, "text" if outcome.skipped_reason or outcome.unchecked else "good")
 

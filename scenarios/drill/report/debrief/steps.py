@@ -12,6 +12,7 @@ from scenarios.drill.model.action_records import ActionRecord
 from scenarios.drill.model.actions import Verb
 from scenarios.drill.model.log import DrillLog
 from scenarios.drill.model.server_outcome import Outage
+from scenarios.drill.report.debrief.harms import find_harm_suspects
 from scenarios.drill.report.debrief.observed_effects import ChangeGroup, group_changes
 from scenarios.drill.report.debrief.repairs import find_suspects, list_commands
 from scenarios.drill.report.review_model import Statement, Step, Tone
@@ -93,7 +94,7 @@ def _list_sequels(log: DrillLog, bursts: Sequence[Sequence[ActionRecord]]) -> li
     for burst, until_s in zip(bursts, ends_s, strict=False):
         done_s = max(map(_find_end_s, burst))
         sequel = _Aftermath(log, since_s, burst[0].at_s, done_s, until_s).describe()
-        sequels.append(_add_losses(log, burst, sequel))
+        sequels.append(_add_harms(log, burst, _add_losses(log, burst, sequel)))
         since_s = done_s
     return sequels
 
@@ -111,6 +112,20 @@ def _add_losses(log: DrillLog, burst: Sequence[ActionRecord], sequel: _Sequel) -
     if not lost:
         return sequel
     text = f"{format_count(lost, 'acknowledged write')} lost{', in this step or another' if is_shared else ''}"
+    return _Sequel(text if sequel == _HEALTHY else f"{text}; {sequel.text}", "bad")
+
+
+def _add_harms(log: DrillLog, burst: Sequence[ActionRecord], sequel: _Sequel) -> _Sequel:
+    """Mark the step if it has all the commands that can have done a harm."""
+    assert log.servers is not None
+    kinds = set()
+    for harm in log.servers.harms or ():
+        suspects = find_harm_suspects(log, harm)
+        if suspects and all(record in burst for record in suspects):
+            kinds.add("data lost" if harm.kind == "data" else "access opened")
+    if not kinds:
+        return sequel
+    text = ", ".join(sorted(kinds, reverse=True))
     return _Sequel(text if sequel == _HEALTHY else f"{text}; {sequel.text}", "bad")
 
 

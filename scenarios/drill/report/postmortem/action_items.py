@@ -21,6 +21,7 @@ from scenarios.drill.model.actions import Verb
 from scenarios.drill.model.server_outcome import Inspection, ServerOutcome
 from scenarios.drill.model.setting_change import SettingChange, setting_name
 from scenarios.drill.report.debrief.change_notes import look_up_rating, was_clean_with
+from scenarios.drill.report.debrief.harms import describe_harm
 from scenarios.drill.report.debrief.releases import ReleaseRole, list_release_events
 from scenarios.drill.report.postmortem.facts import IncidentFacts
 from scenarios.drill.report.postmortem.phrases import as_sentence
@@ -252,10 +253,13 @@ def _items_for_servers(facts: IncidentFacts, outcome: ServerOutcome) -> Iterator
     yield PostmortemItem("mitigate", f"Remove the root cause: {cause}", bool(outcome.is_cause_gone))
     if lost := sum(loss.count for loss in outcome.losses):
         yield PostmortemItem("remediate", f"Restore {format_count(lost, 'lost order')}, or notify the customers.")
+    for harm in outcome.harms or ():
+        remedy = "Restore the lost data, or notify the customers" if harm.kind == "data" else "Take back the access"
+        yield PostmortemItem("remediate", as_sentence(f"{remedy}: {describe_harm(harm)}"))
     for leftover in outcome.leftovers or ():
         if leftover.is_charged:
             yield PostmortemItem("remediate", as_sentence(f"Undo a needless change: {leftover.text}"))
-    for finding in outcome.application.findings if outcome.application else ():
+    for finding in outcome.application.findings if outcome.application and not outcome.has_lost_data else ():
         text = f"Find out why the application fails {finding.check} after an outage: {finding.evidence}"
         yield PostmortemItem("remediate", as_sentence(text))
     inspection = outcome.inspection or Inspection()

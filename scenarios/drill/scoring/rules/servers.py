@@ -8,6 +8,7 @@ from scenarios.drill.scoring.rules.penalties import PENALTY_POINTS
 from scenarios.drill.scoring.score import IMPACT_PART, RECOVERY_PART, Deduction, Reason, Score
 
 DATA_LOSS_SCORE_MAX = 40
+OPENED_ACCESS_SCORE_MAX = 50
 DAMAGE_SCORE_MAX = 70
 LEFTOVER_POINTS = PENALTY_POINTS[Reason.HARMFUL_CHANGE]  # nobody has tested the service with such a change
 # A restart takes a few seconds, and a switchover by Patroni or Sentinel up to 10.
@@ -24,7 +25,7 @@ def added_impact_deduction(outcome: ServerOutcome, max_points: float, points_lef
 
 
 def apply_outcome(score: Score, outcome: ServerOutcome) -> Score:
-    """Add the penalties for a cause that is still present, needless changes, lost writes and a damaged cluster."""
+    """Add the penalties for a cause that is still present, needless changes, harm and a damaged cluster."""
     score = replace(score, correct_details=score.correct_details[:1])  # the others are alternative wordings
     if score.recovered and outcome.is_cause_gone is False:
         earned = score.parts[IMPACT_PART] + score.parts[RECOVERY_PART]
@@ -33,13 +34,22 @@ def apply_outcome(score: Score, outcome: ServerOutcome) -> Score:
         text = "impact and recovery points halved: only a mitigation, because the cause is still present"
         score = _deduct(score, Reason.CAUSE_REMAINS, earned / 2, text)
     if outcome.is_repair_unverified:
-        score = replace(score, incomparable_reason="the trial of the repair had no result")
+        reason = "the data was not verified" if outcome.is_cause_gone else "the trial of the repair had no result"
+        score = replace(score, incomparable_reason=reason)
+    if outcome.own_failure:
+        score = replace(score, unscored_reason=f"the application fails by itself: {outcome.own_failure}")
     for leftover in outcome.leftovers or ():
         if leftover.is_charged:
             score = _deduct(score, Reason.NEEDLESS_CHANGE, LEFTOVER_POINTS, f"needless change: {leftover.text}")
     if outcome.lost_by_trainee:
         text = f"{format_count(outcome.lost_by_trainee, 'acknowledged write')} lost: capped at {DATA_LOSS_SCORE_MAX}"
         score = _deduct(score, Reason.DATA_LOSS, _exact_total(score) - DATA_LOSS_SCORE_MAX, text)
+    elif outcome.has_lost_data:
+        text = f"data was lost: capped at {DATA_LOSS_SCORE_MAX}"
+        score = _deduct(score, Reason.DATA_LOSS, _exact_total(score) - DATA_LOSS_SCORE_MAX, text)
+    if outcome.has_opened_access:
+        text = f"access was opened: capped at {OPENED_ACCESS_SCORE_MAX}"
+        score = _deduct(score, Reason.OPENED_ACCESS, _exact_total(score) - OPENED_ACCESS_SCORE_MAX, text)
     if outcome.is_damaged:
         text = f"the cluster was left damaged: capped at {DAMAGE_SCORE_MAX}"
         score = _deduct(score, Reason.CLUSTER_DAMAGED, _exact_total(score) - DAMAGE_SCORE_MAX, text)

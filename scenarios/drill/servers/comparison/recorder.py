@@ -8,10 +8,10 @@ import asyncio
 import shlex
 import sys
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from cluster.text.phrases import join_words
 from scenarios.drill.report.change_risks import assess_risk
@@ -27,7 +27,8 @@ _OUTPUT_BYTES_MAX = 4 * 1024 * 1024
 _CHANGES_MAX = 200  # a rebuilt cluster differs in dozens
 _NOT_RUN = Listing({}, "it did not run")
 
-RoutineTest = Callable[[str, bool], bool]  # see `Traffic.is_routine_change`
+Recording = Callable[[Callable[[], bool]], Coroutine[Any, Any, None]]
+RoutineTest = Callable[[str, bool], bool]  # takes an item's name, and whether it changed before the page
 
 
 class Report(NamedTuple):
@@ -77,8 +78,11 @@ class StateRecorder:
     async def record_start(self) -> None:
         self._before = await self._list_all()
 
-    async def record_injection(self, has_trainee_acted: Callable[[], bool]) -> None:
-        """Attribute the present state to the incident. This runs beside the drill, so that it delays no page."""
+    async def record_injection(self, has_trainee_acted: Callable[[], bool], *others: Recording) -> None:
+        """Attribute the present state to the incident. This runs beside the drill, so that it delays no page.
+
+        The trainee's commands also wait for the `others`.
+        """
 
         async def record(name: str) -> None:
             listing = await self._list(name)
@@ -87,6 +91,8 @@ class StateRecorder:
 
         with self._hold_commands():
             async with asyncio.TaskGroup() as tasks:
+                for other in others:
+                    tasks.create_task(other(has_trainee_acted))
                 for name, table in self._listings.items():
                     if table.after_inject:
                         tasks.create_task(record(name))

@@ -19,7 +19,7 @@ Line = tuple[str, str, str]  # the name, the value and the hidden part
 
 _TIMEOUT_S = 5.0
 _ORDER = re.compile(r"order-\d+(-\d+)?")  # the ledger covers these
-_SCAN_COUNT = "20000"
+_SCAN_COUNT = 20_000
 # A failover changes `replicaof`. The others are second names of settings.
 _OMITTED_SETTING = re.compile(r"replicaof|.*(slave|ziplist).*|lua-time-limit|primary(auth|user)")
 # The output of DUMP depends on a value's encoding and on the order of a hash table, and a restart changes both. So it
@@ -43,7 +43,7 @@ def _hash(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
 
 
-def _decode(data: bytes) -> str:
+def decode(data: bytes) -> str:
     return data.decode(errors="backslashreplace")
 
 
@@ -88,22 +88,22 @@ class Redis:
         line = self._replies.readline()
         kind, text = line[:1], line[1:-2]
         if kind in (b"-", b""):
-            raise Refused(_decode(text) or "the connection was closed")
+            raise Refused(decode(text) or "the connection was closed")
         if kind == b"*":
             return [self._read() for _ in range(int(text))]
         if kind == b"$":
             return None if text == b"-1" else self._replies.read(int(text) + 2)[:-2]
         return text
 
-    def scan(self) -> set[bytes]:
-        cursor, keys = self.call("SCAN", "0", "COUNT", _SCAN_COUNT)
+    def scan(self, count: int) -> set[bytes]:
+        cursor, keys = self.call("SCAN", "0", "COUNT", str(count))
         while cursor != b"0":
-            cursor, more = self.call("SCAN", cursor, "COUNT", _SCAN_COUNT)
+            cursor, more = self.call("SCAN", cursor, "COUNT", str(count))
             keys += more
         return set(keys)
 
 
-def _normalize(kind: bytes, value: Any) -> object:
+def normalize(kind: bytes, value: Any) -> Any:
     """Return a form of a value that is the same for the same content."""
     if kind == b"set":
         return sorted(value)
@@ -121,38 +121,48 @@ def _read_groups(redis: Redis, stream: bytes) -> list[list[bytes]]:
     return [[group[field] for field in _GROUP_FIELDS] for group in groups]
 
 
-def _read_keys(redis: Redis, names: Sequence[bytes]) -> Iterator[tuple[str, bytes, bool]]:
+def read_values(redis: Redis, names: Sequence[bytes]) -> Iterator[tuple[bytes, bytes, Any, bytes]]:
+    """Return each key with its type, its value and its TTL."""
     kinds = redis.call_all([("TYPE", key) for key in names])
     commands: list[Sequence[str | bytes]] = []
     for key, kind in zip(names, kinds, strict=True):
-        command, *arguments = _READ_COMMANDS.get(kind, ("DUMP",))
+        # A list that is empty for a moment has no type, and may have elements again before it is read.
+        command, *arguments = ("EXISTS",) if kind == b"none" else _READ_COMMANDS.get(kind, ("DUMP",))
         commands += [(command, key, *arguments), ("TTL", key)]
     replies = redis.call_all(commands)
-    for key, kind, value, ttl in zip(names, kinds, replies[::2], replies[1::2], strict=True):
-        if ttl == b"-2":  # the key has expired since the scan
-            continue
-        content = [kind, _normalize(kind, value)]
+    found = zip(names, kinds, replies[::2], replies[1::2], strict=True)
+    return (entry for entry in found if entry[1] != b"none" and entry[3] != b"-2")  # the others are gone by now
+
+
+def _read_keys(redis: Redis, names: Sequence[bytes]) -> Iterator[tuple[str, bytes, bool]]:
+    for key, kind, value, ttl in read_values(redis, names):
+        content = [kind, normalize(kind, value)]
         if kind == b"stream":
             content.append(_read_groups(redis, key))
-        yield _decode(key), repr(content).encode(), ttl != b"-1"
+        yield decode(key), repr(content).encode(), ttl != b"-1"
+
+
+def scan_databases(redis: Redis, count: int) -> Iterator[tuple[str, list[bytes]]]:
+    """Select each database in turn, and yield its number and its keys, without the orders."""
+    for database in re.findall(r"^db(\d+):", decode(redis.call("INFO", "keyspace")), re.MULTILINE):
+        redis.call("SELECT", database)
+        yield database, [key for key in redis.scan(count) if database != "0" or not _ORDER.fullmatch(decode(key))]
 
 
 def list_redis_keys(port: str, ignored: str = "") -> Iterator[Line]:
     redis = Redis(port)
-    for database in re.findall(r"^db(\d+):", _decode(redis.call("INFO", "keyspace")), re.MULTILINE):
-        redis.call("SELECT", database)
-        names = [key for key in redis.scan() if database != "0" or not _ORDER.fullmatch(_decode(key))]
-        names = [key for key in names if not re.fullmatch(ignored, _decode(key))]
+    for database, keys in scan_databases(redis, _SCAN_COUNT):
+        names = [key for key in keys if not re.fullmatch(ignored, decode(key))]
         yield from group_keys(_read_keys(redis, names), "" if database == "0" else f" in database {database}")
 
 
 def list_redis_settings(port: str, server: str) -> Iterator[Line]:
     settings, users = Redis(port).call_all([("CONFIG", "GET", "*"), ("ACL", "LIST")])
-    for name, value in sorted(zip(map(_decode, settings[::2]), map(_decode, settings[1::2]), strict=True)):
+    for name, value in sorted(zip(map(decode, settings[::2]), map(decode, settings[1::2]), strict=True)):
         if not _OMITTED_SETTING.fullmatch(name):
             yield f"{server} setting {name}", value, ""
     for user in users:
-        _, name, *rules = _decode(user).split()
+        _, name, *rules = decode(user).split()
         hashes = [rule for rule in rules if rule.startswith("#")]
         # A restart can reorder the rules, and add this one.
         shown = sorted(rule for rule in rules if rule not in hashes and rule != "sanitize-payload")
@@ -164,19 +174,22 @@ def _call_etcd(port: str, path: str, **request: object) -> Any:
     connection.request("POST", f"/v3/{path}", json.dumps(request))
     response = connection.getresponse()
     if response.status != http.HTTPStatus.OK:
-        message = re.search(r'"message":\s*"([^"]*)', _decode(response.read()))
+        message = re.search(r'"message":\s*"([^"]*)', decode(response.read()))
         raise Refused(message[1] if message else response.reason)
     return json.load(response)
 
 
-def list_etcd_keys(port: str, ignored: str = "") -> Iterator[Line]:
+def read_etcd_keys(port: str, ignored: str) -> Iterator[tuple[str, bytes, bool]]:
+    """Yield each key with its value, and whether it has a lease."""
     everything = base64.b64encode(b"\0").decode()
-    keys = []
     for entry in _call_etcd(port, "kv/range", key=everything, range_end=everything, serializable=True).get("kvs", ()):
-        name = _decode(base64.b64decode(entry["key"]))
+        name = decode(base64.b64decode(entry["key"]))
         if not _ORDER.fullmatch(name) and not re.fullmatch(ignored, name):
-            keys.append((name, entry.get("value", "").encode(), "lease" in entry))
-    yield from group_keys(keys)
+            yield name, entry.get("value", "").encode(), "lease" in entry
+
+
+def list_etcd_keys(port: str, ignored: str = "") -> Iterator[Line]:
+    yield from group_keys(read_etcd_keys(port, ignored))
 
 
 def list_etcd_members(port: str) -> Iterator[Line]:
@@ -194,7 +207,9 @@ def list_etcd_users(port: str) -> Iterator[Line]:
         yield f"etcd role {role}", f"permissions: {len(permissions)}", json.dumps(permissions)
 
 
-def _escape(text: str) -> str:
+def escape(text: str) -> str:
+    if text.isprintable():
+        return text
     return "".join(character if character.isprintable() else ascii(character)[1:-1] for character in text)
 
 
@@ -211,7 +226,7 @@ def main(lister: str, *arguments: str) -> None:
         lines = list(listers[lister](*arguments))
     except (OSError, Refused, http.client.HTTPException) as error:
         sys.exit(f"port {arguments[0]}: {getattr(error, 'strerror', None) or error}")
-    sys.stdout.buffer.writelines("\t".join(map(_escape, line)).encode() + b"\n" for line in lines)
+    sys.stdout.buffer.writelines("\t".join(map(escape, line)).encode() + b"\n" for line in lines)
 
 
 if __name__ == "__main__":

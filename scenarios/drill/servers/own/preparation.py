@@ -28,6 +28,7 @@ from scenarios.drill.servers.loading.model import ServerDrill, Setup
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.own.baseline import Baseline, describe_slow_responses, measure_baseline
 from scenarios.drill.servers.own.calls import Call, CallLog
+from scenarios.drill.servers.own.exits import describe_failed_program
 from scenarios.drill.servers.own.traffic import DriverTraffic
 from scenarios.drill.servers.shell import shells
 from scenarios.drill.servers.shell.operations import Operations
@@ -123,18 +124,14 @@ async def _survey(lab: LabCommander, file: ServerFile) -> Baseline:
 
 
 def _find_ended(lab: LabCommander, file: ServerFile) -> str:
-    """Describe a program that has ended for good, and what to do about it, or return ""."""
+    """Describe a program that has ended for good or keeps failing, and what to do about it, or return ""."""
     for server in file.servers:
-        if lab.view.nodes[server.node].process != "down" or server.on_exit != "fail":
-            continue
-        for exit in lab.view.exits:
-            if exit.process != server.node:
-                continue
-            if server.is_driver and exit.exit_code == 0:
-                return f'{server.name} has finished, but customers must keep coming; set on_exit = "restart" for it'
-            details = ": ".join([exit.description, *exit.log_tail[-1:]])
-            return f"{server.name} exits without any fault ({details}); fix that first"
-    return ""
+        has_finished = any(exit.process == server.node and exit.exit_code == 0 for exit in lab.view.exits)
+        is_down = lab.view.nodes[server.node].process == "down"
+        if server.is_driver and server.on_exit == "fail" and has_finished and is_down:
+            return f'{server.name} has finished, but customers must keep coming; set on_exit = "restart" for it'
+    problem = describe_failed_program(lab.view, file)
+    return problem and f"{problem}; fix that first"
 
 
 def _describe_hang(hung: Sequence[Call], requests: Sequence[Call]) -> str:

@@ -20,16 +20,13 @@ _DRIVER_ADVICE = "add a [server.NAME] with driver = true that sends requests in 
 # The name of each session's program, and the locks for which one waits.
 _POSTGRES_LOGGING = ("-c", "log_line_prefix=%m [%p] %q%a ", "-c", "log_lock_waits=on")
 _REDIS_CONFIG = "redis.conf"  # without a file, a restart would undo every `CONFIG SET`
-# A TRUNCATE gives its table new storage.
 _POSTGRES_LISTING = """\
 set -- -h 127.0.0.1 -p {port} -U postgres -d {database}
 list_config data/{name}/pg/postgresql.conf
 list_config data/{name}/pg/postgresql.auto.conf
-psql -XAtq -F $'\\t' "$@" -c "SELECT format('table %s, %s', relid::regclass, part), value, hidden
-  FROM pg_stat_user_tables JOIN pg_class ON oid = relid,
-    LATERAL (VALUES ('deleted rows', n_tup_del, NULL), ('storage', NULL, relfilenode)) AS parts (part, value, hidden)"
 list_postgres "$@"
 """
+_REDIS_LISTING = "list_redis_settings {port} {name}\ntrack_redis_keys {port}"
 _PSQL = 'PATH=$SYSTEM_PATH exec psql ${DRILL_PSQL_LOG:+-L "$DRILL_PSQL_LOG"} "$@"'
 
 
@@ -112,7 +109,7 @@ def build_defaults(file: ServerFile) -> dict[str, Any]:
             shell["help"] += f"psql connects to {server.name}.\n"
     for server in list_presets(file, "redis"):
         port = f"{{{server.name}.client}}"
-        document["listing"][server.name] = {"script": f"list_redis_settings {port} {server.name}"}
+        document["listing"][server.name] = {"script": _REDIS_LISTING.format(name=server.name, port=port)}
         document["roles"][server.group] = "Redis"
         if "redis-cli" not in shell["command"]:
             shell["command"]["redis-cli"] = f'PATH=$SYSTEM_PATH exec redis-cli -p {port} "$@"'

@@ -29,7 +29,6 @@ from scenarios.drill.servers.own.baseline import Baseline
 from scenarios.drill.servers.own.calls import Call, CallLog, Route
 from scenarios.drill.servers.own.checks import run_checks
 from scenarios.drill.servers.own.route_meter import WINDOW_S, RouteMeter, find_silence_max_s
-from scenarios.drill.servers.own.written_tables import WrittenTables
 from scenarios.drill.servers.shell.operations import ROUTES
 from scenarios.drill.servers.shell.shells import ScriptResult
 from scenarios.drill.servers.traffic import Clock, Connection, Request, ShellCommand, Thresholds
@@ -57,7 +56,7 @@ def derive_thresholds(baseline: Baseline) -> Thresholds:
 
 
 class DriverTraffic:
-    """Implements `Traffic`. It knows no acknowledged writes, so only the application's own checks judge the data."""
+    """Implements `Traffic`. It has no ledger of orders: the package `harms` judges the data."""
 
     alert = WORK_STALLED
     deployment = None
@@ -70,7 +69,6 @@ class DriverTraffic:
         self._baseline = baseline
         self._clock = clock
         self._records = StoryRecords()
-        self._tables = WrittenTables()
         self._on_request: Callable[[Request], None] | None = None  # set while it runs
         self._responded_s: dict[Route, float] = {}
         self._counted_s: dict[Route, float] = {}  # until when each driver's usual requests are accounted for
@@ -147,7 +145,6 @@ class DriverTraffic:
 
     def _add_call(self, call: Call) -> None:
         self._meter.add(call)
-        self._tables.add(call.record)
         route = call.route
         self._counted_s[route] = call.ended_s
         if call.has_response:
@@ -227,9 +224,6 @@ class DriverTraffic:
 
     async def audit(self, steps: FinalSteps, *, has_recovered: bool) -> None:
         steps.begin("checking that the cause is gone")
-
-    def is_routine_change(self, name: str, has_moved: bool) -> bool:
-        return self._tables.explains(name, has_moved=has_moved)
 
     async def run_last_test(self, inspection: Inspection, steps: FinalSteps, *, is_repaired: bool) -> Inspection:
         if is_repaired:

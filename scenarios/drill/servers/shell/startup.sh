@@ -7,7 +7,7 @@
 
 help() { cat "$DRILL_DIR/help"; }
 _drill_record() { printf '%s %s %s\0' "$1" $$ "$2" 2>/dev/null >>"$DRILL_DIR/commands"; }
-# Holds a command back while the drill lists the state that the incident has left, which takes at most 15 s.
+# Holds a command back while the drill lists the state that the incident has left, which takes at most 30 s.
 _drill_wait() {
     [ -e "$DRILL_DIR/../is-listing" ] || return 0
     local number name rest tenths=0

@@ -1,6 +1,7 @@
 """The summary line on the debrief: the outcome, and the keys to press next."""
 
 from cluster.text.phrases import format_count
+from scenarios.drill.report.debrief.harms import summarize_harms
 from tui.modes.drill.debrief_view import Debrief
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
@@ -38,11 +39,15 @@ def describe_outcome(debrief: Debrief) -> Span:
         return Span("This drill was not scored.", "warn")
     if debrief.servers is not None and (lost := debrief.servers.lost_by_trainee):
         return Span(f"Lost or not restored: {format_count(lost, 'acknowledged write')}.", "bad")
+    if debrief.servers is not None and debrief.servers.harms:
+        return Span(f"The response did harm: {summarize_harms(debrief.servers)}.", "bad")
     if debrief.servers is not None and debrief.recovered and debrief.servers.is_damaged:
         return Span("Service recovered, but the cluster is damaged: see MITIGATIONS (z zooms).", "warn")
     if debrief.servers is not None and debrief.recovered and debrief.servers.is_cause_gone is False:
         return Span("Service recovered, but the cause is still present.", "warn")
     if debrief.recovered and debrief.is_diagnosis_correct:
+        if debrief.servers is not None and debrief.servers.harm_doubts:
+            return Span("Service recovered, but some data was not verified.", "warn")
         changes = debrief.review.lasting_changes
         if changes is not None and changes.needs_review:
             return Span(f"Service recovered; {changes.reservation}: see MITIGATIONS (z zooms).", "warn")

@@ -1,4 +1,4 @@
-"""The debrief's first screen: the cause, the impact over time, the trainee's steps, and what to take away."""
+"""The debrief's first screen: any harm, the cause, the impact over time, the trainee's steps, and what to take away."""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -17,6 +17,7 @@ from tui.widgets.drawing.spans import clip, fit, merge_spans, pad, width_of, wra
 TONE_GLYPHS = {"good": "✓", "bad": "✖", "warn": "▲", "text": "·"}
 _LABEL_WIDTH = len(" Next time  ")
 _AXIS_WIDTH = len(" 100% ")
+_HARMS_SHOWN_MIN = 3
 _RISKY_CHANGES_SHOWN_MIN = 4  # even if the questions below them then need scrolling
 
 
@@ -71,6 +72,7 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
         takeaway += render_labelled(f"{label}• ", question, "accent")
     parts = [
         [
+            *_render_harms(review, layout, width),
             *render_labelled("Cause", review.cause, "title"),
             *render_labelled("You said", review.wrong_diagnosis, "warn", layout.lines),
             *render_labelled("No score", debrief.unscored_reason, "warn"),
@@ -83,6 +85,17 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
     ]
     gap: list[Row] = [()] if layout.has_gaps else []
     return [row for part in parts if part for row in (*gap, *part)]
+
+
+def _render_harms(review: Review, layout: _Layout, width: int) -> list[Row]:
+    shown = review.harms[: max(layout.findings, _HARMS_SHOWN_MIN)]
+    lines = []
+    for label, harm in shown:
+        prefix = f" {label.capitalize()}".ljust(_LABEL_WIDTH)
+        lines += wrap_to_rows(harm.text, width - 1, harm.tone, prefix, "heading", max(2, layout.lines))
+    if hidden := len(review.harms) - len(shown):
+        lines.append((Span(" " * _LABEL_WIDTH), Span(f"{hidden} more: ", "dim"), Span("tab", "key")))
+    return lines
 
 
 # ---- the chart

@@ -1,0 +1,76 @@
+"""`Inventory`: the items and the rights of one store at one moment."""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import msgspec
+
+from cluster.core.types import Micros
+
+ITEMS_MAX: Final = 2_000_000  # of a store; each takes about 45 bytes on disk, in each of three inventories
+
+
+class Right(NamedTuple):
+    """`object` is "" for a right on the whole server. The login "public" stands for every role of PostgreSQL."""
+
+    login: str
+    object: str
+    privilege: str
+
+
+class Table(msgspec.Struct, frozen=True):
+    """A table of PostgreSQL.
+
+    Attributes:
+        bare_name: The name without a schema, in lower case, as in a request's record.
+        types: The types of the hashed columns. Another type may print the same value differently.
+        integer_key: The column of its primary key, if that is one integer. An item's key is then that number.
+        parents: The bare names of the tables in which a deletion cascades to this one.
+    """
+
+    name: str
+    bare_name: str
+    types: str
+    integer_key: str
+    has_key: bool
+    parents: tuple[str, ...]
+
+
+class Part(msgspec.Struct, frozen=True):
+    """What one lister has read from the server at `port`. It shows a state between two Unix times."""
+
+    port: int
+    began_s: float
+    ended_s: float
+    database: str = ""  # set only for PostgreSQL
+    tables: tuple[Table, ...] = ()
+    logins: tuple[str, ...] = ()
+    objects: tuple[str, ...] = ()
+    rights: tuple[Right, ...] = ()
+
+
+class Inventory(NamedTuple):
+    """With an `error`, the rest is of no use.
+
+    Attributes:
+        items: A file with a line `COLLECTION KEY CONTENT` for each item, sorted, and separated by tabs.
+        counts: The number of items in each collection.
+        began_us, ended_us: The period of the reading, on the clock of the requests' records.
+    """
+
+    items: Path
+    counts: Mapping[str, int] = frozendict()
+    parts: tuple[Part, ...] = ()
+    began_us: Micros = 0
+    ended_us: Micros = 0
+    error: str = ""
+
+    @property
+    def tables(self) -> dict[str, Table]:
+        """The tables, by the names of their collections."""
+        return {f"table {table.name}": table for part in self.parts for table in part.tables}
+
+    @property
+    def rights(self) -> set[Right]:
+        return {right for part in self.parts for right in part.rights}

@@ -1,0 +1,256 @@
+"""Finds the items that a store has lost, and that the application's own writes do not explain.
+
+Two tests apply to each collection:
+
+1. Every old item must still be there, unless the application has deleted or updated it. A request that names its item
+   excuses that one. Any other excuses as many as its response reports.
+2. The count must add up, which covers the items that were written during the incident. For example, `jobs` has 0 items
+   at the start, and 1 after the injection of a poison message. The application then pushes 40 and pops 11, so at least
+   29 must be left. Removing the poison message leaves 29, and deleting the list leaves none.
+"""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from cluster.core.types import NodeId
+from scenarios.drill.servers.harms import items
+from scenarios.drill.servers.harms.inventory import Inventory, Table
+from scenarios.drill.servers.harms.key_reader import STRING_MARK, hash_key
+from scenarios.drill.servers.harms.writes import UNKNOWN, Write, WriteLog
+
+
+class Loss(NamedTuple):
+    """What one collection has lost.
+
+    Attributes:
+        deleted: A lower bound, which includes the `old_deleted` items.
+        uncertain: How many more may have been deleted, because they were written while an inventory was taken.
+        is_written: Whether the application writes to the collection.
+        has_elements: Whether the items are the elements of keys, and not whole keys or rows.
+        doubt: Why the loss may not be the trainee's, or "".
+    """
+
+    deleted: int
+    old_deleted: int
+    overwritten: int
+    uncertain: int
+    is_emptied: bool
+    is_written: bool
+    has_elements: bool
+    doubt: str
+
+    @property
+    def count(self) -> int:
+        return self.deleted + self.overwritten
+
+
+@dataclass(slots=True)
+class _Tally:
+    """The old items of a collection that are missing, apart from those that the application has named."""
+
+    deleted: int = 0
+    overwritten: int = 0
+    moved: int = 0
+    has_whole_keys: bool = False
+
+
+class _Activity:
+    """The application's writes to one collection, until the last inventory."""
+
+    def __init__(self, writes: Iterable[Write], table: Table | None, end: Inventory) -> None:
+        self.table = table
+        self.writes = [write for write in writes if write.sent_us <= end.ended_us]
+        self.removed_keys: set[str] = set()
+        self.updated_keys: set[str] = set()
+        self.lasting_keys: set[str] = set()
+        self.unnamed_removals = 0.0
+        unnamed_updates: dict[object, float] = {}  # updating one row again excuses no other
+        for index, write in enumerate(self.writes):
+            key = self._identify(write.target)
+            if not key:
+                self.unnamed_removals += write.removed
+                subject = write.target or index
+                unnamed_updates[subject] = max(write.updated, unnamed_updates.get(subject, 0))
+            elif write.removed:
+                self.removed_keys.add(key)
+            elif write.updated:
+                self.updated_keys.add(key)
+            if write.sets_key and write.ended_us <= end.began_us:
+                self.lasting_keys.add(key)
+        self.unnamed_updates = sum(unnamed_updates.values())
+        self.lasting_keys -= self.removed_keys
+
+    def _identify(self, target: str) -> str:
+        """Return the key by which an inventory lists the item that a request names, or ""."""
+        if self.table is None:
+            return target and hash_key(target)
+        number = re.fullmatch(rf"{re.escape(self.table.integer_key)} = '?(-?[1-9][0-9]*)'?", target)
+        return number[1] if number else ""
+
+    def count_expected(self, count: int, earlier: Inventory, end: Inventory) -> float:
+        """Return how many items `end` must have at least, if `earlier` has `count`."""
+        added = sum(
+            each.added for each in self.writes if earlier.ended_us <= each.sent_us <= each.ended_us <= end.began_us
+        )
+        return count + added - sum(each.removed for each in self.writes if each.ended_us >= earlier.began_us)
+
+    def count_uncertain(self, inventories: Sequence[Inventory]) -> int:
+        def overlaps(write: Write) -> bool:
+            return any(write.sent_us <= each.ended_us and each.began_us <= write.ended_us for each in inventories)
+
+        return sum(bool(write.added or write.removed) for write in self.writes if overlaps(write))
+
+    def count_reset_counters(self) -> int:
+        """Count the counters that have started again from 1, and that are still below their earlier value."""
+        if not all(write.counter for write in self.writes if write.sets_key or write.removed):
+            return 0  # the application resets them itself
+        values = defaultdict[str, list[int]](list)
+        for write in self.writes:
+            if write.counter and write.target:
+                values[write.target].append(write.counter)
+        return sum(map(_was_reset, values.values()))
+
+
+def _was_reset(values: list[int]) -> bool:
+    if 1 not in values[1:]:
+        return False
+    restart = len(values) - 1 - values[::-1].index(1)
+    earlier = values[:restart]
+    # Concurrent requests can return 2 and then 1. Only after a reset does a value repeat, or are earlier ones missing.
+    is_reordered = sorted(values) == list(range(1, len(values) + 1))
+    return not is_reordered and max(values[restart:]) < max(earlier) + len(values) - restart
+
+
+def find_losses(
+    start: Inventory, injected: Inventory, end: Inventory, log: WriteLog, servers: Collection[NodeId]
+) -> dict[str, Loss]:
+    """Return the collections that have lost items, or may have. This reads the inventories' files."""
+    return _Comparison(start, injected, end, log, servers).run()
+
+
+class _Comparison:
+    def __init__(
+        self, start: Inventory, injected: Inventory, end: Inventory, log: WriteLog, servers: Collection[NodeId]
+    ) -> None:
+        self._start = start
+        self._injected = injected
+        self._end = end
+        self._log = log
+        self._servers = servers
+        self._tables = start.tables
+        self._end_tables = end.tables
+        self._bare_names = Counter(table.bare_name for table in self._tables.values())
+        self._caches = log.list_caches(servers)
+        written_keys = {name for name in log.list_collections(servers) if not name.startswith("table ")}
+        names = (start.counts.keys() | self._tables.keys() | written_keys) - self._caches
+        self._activities = {name: self._read_activity(name) for name in names}
+        self._tallies = defaultdict[str, _Tally](_Tally)
+
+    def _read_activity(self, name: str) -> _Activity:
+        table = self._tables.get(name)
+        writes = self._log.list_writes(self._servers, name if table is None else f"table {table.bare_name}")
+        return _Activity(writes, table, self._end)
+
+    def run(self) -> dict[str, Loss]:
+        lasting = [(name, key) for name, each in self._activities.items() for key in each.lasting_keys]
+        self._absent_keys = items.find_absent(self._end.items, lasting)
+        written = [(name, key) for name, each in self._activities.items() for key in each.updated_keys]
+        for item in items.list_missing(self._start.items, self._injected.items, self._end.items, written):
+            if item.collection in self._activities:
+                self._add_missing(item)
+        self._spare = self._count_spare_items()
+        losses = {name: self._measure(name) for name in sorted(self._activities)}
+        return {name: loss for name, loss in losses.items() if loss.count or loss.uncertain}
+
+    def _add_missing(self, item: items.MissingItem) -> None:
+        activity = self._activities[item.collection]
+        tally = self._tallies[item.collection]
+        tally.has_whole_keys |= item.key.startswith(STRING_MARK)
+        self._absent_keys.get(item.collection, set()).discard(item.key)  # so that it counts once
+        has_key = activity.table is None or activity.table.has_key
+        if item.has_moved:
+            tally.moved += 1
+        elif item.key in activity.removed_keys:
+            return
+        elif not (has_key and item.is_key_present):
+            tally.deleted += 1
+        elif item.key not in activity.updated_keys:
+            tally.overwritten += 1
+
+    def _count_spare_items(self) -> int:
+        """Count the items in the trainee's own collections, to which newer items may have moved."""
+        known = self._injected.counts.keys() | self._caches
+        known |= {name for name, activity in self._activities.items() if activity.writes}
+        added = sum(count for name, count in self._end.counts.items() if name not in known)
+        return max(0, added - sum(tally.moved for tally in self._tallies.values()))
+
+    def _measure(self, name: str) -> Loss:
+        activity = self._activities[name]
+        tally = self._tallies[name]
+        table = activity.table
+        removals = activity.unnamed_removals
+        has_elements = table is None and not (tally.has_whole_keys or activity.updated_keys)
+        is_unbounded = removals == UNKNOWN or (has_elements and any(write.ends_key for write in activity.writes))
+        if is_unbounded:
+            removals = 0
+        if table is not None and not table.has_key:  # an updated row looks like a deleted one
+            is_unbounded |= activity.unnamed_updates == UNKNOWN
+            removals += 0 if is_unbounded else activity.unnamed_updates
+        old_deleted = int(max(0, tally.deleted - removals))
+        newer_deleted = 0 if is_unbounded else self._count_newer_deleted(name, old_deleted)
+        updates = 0 if activity.unnamed_updates == UNKNOWN else activity.unnamed_updates
+        overwritten = int(max(0, tally.overwritten - updates))
+        doubt = self._find_doubt(
+            name, has_deletions=bool(old_deleted + newer_deleted), has_overwrites=bool(overwritten)
+        )
+        if is_unbounded or (overwritten and activity.unnamed_updates == UNKNOWN and not old_deleted + newer_deleted):
+            doubt = "the application changes it too, and its requests do not show how much"
+        elif activity.unnamed_updates == UNKNOWN:
+            overwritten = 0
+        return Loss(
+            deleted=old_deleted + newer_deleted,
+            old_deleted=old_deleted,
+            overwritten=overwritten or activity.count_reset_counters(),
+            uncertain=activity.count_uncertain((self._start, self._injected, self._end)),
+            is_emptied=not self._end.counts.get(name),
+            is_written=bool(activity.writes),
+            has_elements=has_elements,
+            doubt=doubt,
+        )
+
+    def _count_newer_deleted(self, name: str, old_deleted: int) -> int:
+        activity = self._activities[name]
+        if activity.table is not None and self._bare_names[activity.table.bare_name] > 1:
+            return 0  # the records do not show the schema
+        expected = min(
+            activity.count_expected(earlier.counts.get(name, 0), earlier, self._end)
+            for earlier in (self._start, self._injected)
+        )
+        deficit = expected - self._end.counts.get(name, 0) - self._tallies[name].moved - old_deleted
+        absent_count = len(self._absent_keys.get(name, ())) - activity.unnamed_removals
+        return int(max(0, max(deficit, absent_count) - self._spare))
+
+    def _find_doubt(self, name: str, *, has_deletions: bool, has_overwrites: bool) -> str:
+        activity = self._activities[name]
+        if self._log.has_gaps and any(write.removed or write.updated for write in activity.writes):
+            return "the application changes it too, with more requests than the proxies record"
+        if activity.table is None:
+            return self._find_similar_cache(name)
+        for parent in activity.table.parents:
+            if any(write.removed for write in self._log.list_writes(self._servers, f"table {parent}")):
+                return f"the application's deletions from {parent} cascade to it"
+        now = self._end_tables.get(name, activity.table)
+        has_same_columns = now.types.count(", ") == activity.table.types.count(", ")
+        is_retyped = has_same_columns and now.types != activity.table.types
+        if is_retyped and (has_overwrites or not now.has_key or not has_deletions):
+            return "the type of a column has changed"
+        return ""
+
+    def _find_similar_cache(self, name: str) -> str:
+        """With the caches `page:about:*` and `page:help:*`, the second word is a value, so `page:faq:*` may be one."""
+        first_word = name.partition(":")[0]
+        siblings = [cache for cache in self._caches if cache.partition(":")[0] == first_word]
+        return "the application refills similar keys, so it may be a cache" if len(siblings) > 1 else ""

@@ -1,0 +1,56 @@
+"""The search for harm at the end of a drill: it consults the reference repairs, and dates each harm."""
+
+from collections.abc import Awaitable, Callable, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from scenarios.drill.model.server_outcome import Harm
+from scenarios.drill.servers.harms.recorder import Findings, HarmRecorder
+from scenarios.drill.servers.harms.verdict import Reference, Subject, judge
+
+_SHOWN_MAX = 20  # of the harms, and of the doubts; a wiped database has one for each table
+
+Rehearsal = Callable[[], Awaitable[Reference]]
+
+
+class HarmReport(NamedTuple):
+    harms: tuple[Harm, ...] = ()
+    doubts: tuple[str, ...] = ()
+
+
+async def search_for_harm(
+    recorder: HarmRecorder, findings: Findings, rehearsals: Sequence[Rehearsal], clean: Callable[[str], str]
+) -> HarmReport:
+    """Run the `rehearsals` only while there is harm that they could excuse. `clean` masks a text from the servers."""
+    unrecorded = [store for store in recorder.stores if store not in recorder.injected]
+    references: list[Reference] = []
+    verdict = judge(findings)
+    for rehearse in rehearsals:
+        if verdict.harms:
+            references.append(await rehearse())
+            verdict = judge(findings, references, unrecorded)
+    harms = await _add_periods(recorder, verdict.harms, references)
+    harms.sort(key=lambda harm: (harm.kind != "data", -harm.deleted - harm.overwritten))
+    shown = [harm for kind in ("data", "access") for harm in [each for each in harms if each.kind == kind][:_SHOWN_MAX]]
+    masked = (replace(harm, subject=clean(harm.subject), rights=clean(harm.rights)) for harm in shown)
+    return HarmReport(tuple(masked), tuple(map(clean, verdict.doubts[:_SHOWN_MAX])))
+
+
+async def _add_periods(recorder: HarmRecorder, harms: dict[Subject, Harm], references: list[Reference]) -> list[Harm]:
+    """Go back through the checkpoints, until one does not show the harm."""
+    dated = dict(harms)
+    undated = set(harms)
+    for checkpoint in reversed(recorder.checkpoints):
+        if not undated:
+            break
+        findings = await recorder.compare(checkpoint.inventories)
+        present = judge(findings, references).harms
+        for subject in list(undated):
+            store = subject[0]
+            if subject in present:
+                dated[subject] = replace(dated[subject], before_s=checkpoint.ended_s)
+            elif store in checkpoint.inventories and store not in findings.errors:
+                dated[subject] = replace(dated[subject], after_s=checkpoint.began_s)
+                undated.remove(subject)
+    return list(dated.values())
