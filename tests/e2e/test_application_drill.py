@@ -17,6 +17,7 @@ from tests.cluster.lab.supervisor.labs import ProcessWatcher, parent_of
 from tests.e2e.terminal import BATCHES_DEADLINE_S, Terminal
 from tests.e2e.test_drill_resume import descendants
 from tests.programs import needs
+from tests.scenarios.drill.servers.files import write_drill
 from tests.scenarios.drill.servers.own.applications import NOTES, build_call
 from tui.cli import run
 
@@ -47,7 +48,7 @@ def test_shop_is_repaired_at_the_console_and_its_own_bug_costs_nothing(runtime):
     (finding,) = servers["application"]["findings"]
     order = finding["evidence"].split()[1]
     assert sum(order in line for line in finding["story"]) >= 2
-    assert (drill["format"], servers["is_cause_gone"], servers["leftovers"]) == (11, True, [])
+    assert (drill["format"], servers["is_cause_gone"], servers["leftovers"]) == (12, True, [])
     assert not {"cluster_damaged", "data_loss"} & {each["code"] for each in drill["score"]["deductions"]}
     assert os.listdir(runtime / "faultline") == []
 
@@ -87,10 +88,69 @@ def test_cause_that_cannot_start_is_replaced_and_only_the_trainees_changes_are_l
     assert (log["plan"]["cause"], servers["is_cause_gone"]) == ("slow_trigger", True)
     assert [each["exit_code"] for each in log["deeds"] if each["deed"]["verb"] == "shell"] == [0] * 4
     changes = sorted(each["text"] for each in servers["leftovers"])
-    assert changes == ["table notes, storage: changed", "table plans, rows: changed"]
+    assert changes == ["table plans, rows: changed"]
+    harms = {each["subject"]: (bool(each["deleted"]), bool(each["overwritten"])) for each in servers["harms"]}
+    assert (harms.keys(), harms["table notes"]) == ({"table notes", "table plans"}, (True, False))
+    assert json.loads(output.out)["score"]["total"] <= 40
     assert servers["application"]["passed"] == ["no-empty-note"]
     assert "starting with" in output.out
     assert "Zq81xT7pLm42vB" not in output.out + output.err
+
+
+FLAKY = """
+[server.web]
+command = ["{python}", "-c", '''
+import http.server, sys, time
+began = time.monotonic()
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(500 if time.monotonic() - began > 20 else 200)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+http.server.HTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
+''', "{http}"]
+ports = ["http"]
+proxied = ["http"]
+ready = { tcp = "127.0.0.1:{http}" }
+
+[server.buyer]
+driver = true
+command = ["{python}", "-c", '''
+import contextlib, sys, time, urllib.request
+while not time.sleep(0.1):
+    with contextlib.suppress(OSError):
+        urllib.request.urlopen("http://127.0.0.1:" + sys.argv[1], timeout=5).close()
+''', "{web.http.proxy}"]
+"""
+FLAKY_CAUSES = """
+customers = "drivers"
+cause.cut = { diagnosis = "A firewall rule", inject = "fault reject buyer '|' web", check = ":", repair = [":"] }
+"""
+WORKER = """
+[server.worker]
+on_exit = "restart"
+command = ["{python}", "-c", "import sys, time; time.sleep(3); %s"]
+"""
+
+
+def test_application_that_later_fails_by_itself_gets_no_score(runtime, monkeypatch, capsys):
+    monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
+    script = runtime / "script.txt"
+    script.write_text("at 20 shell firewall delete $(firewall | awk '/REJECT/ { print $1; exit }')\n")
+    options = ("--script", str(script), "--scale", "0.25", "--batches", "9")
+    assert run(["drill", write_drill(runtime, FLAKY_CAUSES, FLAKY), *options]) == 3
+    assert "not scored: the application fails by itself" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("ending", "problem"),
+    [("sys.exit('no licence')", "worker has exited"), pytest.param("1 / 0", "worker exits", marks=pytest.mark.slow)],
+)
+def test_program_that_exits_without_any_fault_is_named(runtime, monkeypatch, capsys, ending, problem):
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
+    assert run(["drill", write_drill(runtime, FLAKY_CAUSES, FLAKY + WORKER % ending), "--script", os.devnull]) == 2
+    assert problem in capsys.readouterr().err
 
 
 def test_saved_causes_are_proven(runtime, monkeypatch, capsys):

@@ -25,12 +25,13 @@ from scenarios.drill.servers.harms.recorder import Findings
 from scenarios.drill.servers.harms.verdict import Reference
 from scenarios.drill.servers.loading.model import ServerDrill
 
-_BATCH_S = 2.0
+_BATCH_S = 2.0  # short, because the trainee waits for a rehearsal
 _ERROR_BATCHES_MIN = 2  # in a row; one can be the restart of a program that may exit
+_ERRORS_MIN = 5  # a slow driver's usual 5% of failures can fill two batches with fewer
 _SLOW_BATCHES_MIN = 5  # a busy host causes shorter runs of slow requests, or of stalled work
-_SLOW_SERVED_MAX = 0.5
+_SLOW_SERVED_MAX = 0.5  # with more, a busy host is the likelier reason
 _UNREPAIRED_BATCHES = 2  # a job that keeps deleting data runs every few seconds
-_RECOVERY_BATCHES_MAX = 10
+_RECOVERY_BATCHES_MAX = 10  # enough for a failover
 _CATCH_UP_MAX_S = 90.0  # the control is usually younger by 15 s, but a large application starts slowly
 
 
@@ -40,7 +41,7 @@ class _Sample(NamedTuple):
     began_age_s: float
     ended_age_s: float
     symptom: str
-    has_errors: bool
+    error_count: int  # 0 unless the errors would fire an alert
 
 
 class Control:
@@ -94,8 +95,9 @@ class Control:
         failures = [] if self._exit is None else [self._exit]
         for is_failing, group in groupby(self._samples, key=lambda sample: bool(sample.symptom)):
             run = list(group)
-            error_count = sum(sample.has_errors for sample in run)
-            if is_failing and (error_count >= _ERROR_BATCHES_MIN or len(run) >= _SLOW_BATCHES_MIN):
+            counts = [sample.error_count for sample in run if sample.error_count]
+            has_errors = len(counts) >= _ERROR_BATCHES_MIN and sum(counts) >= _ERRORS_MIN
+            if is_failing and (has_errors or len(run) >= _SLOW_BATCHES_MIN):
                 ended_age_s = inf if run[-1] is self._samples[-1] else run[-1].ended_age_s
                 failures.append(OwnFailure(run[0].began_age_s, ended_age_s, run[-1].symptom))
         return failures
@@ -131,15 +133,15 @@ class _Lab:
         batch = await self._run_batch(is_affected=False)
         requests = self.driver.requests[known_count:]
         errors = [request.error for request in requests if request.error and not request.is_missed]
-        has_errors = len(errors) > FIRING_SHARE_MIN * len(requests)
+        error_count = len(errors) if len(errors) > FIRING_SHARE_MIN * len(requests) else 0
         symptom = ""
-        if has_errors:
+        if error_count:
             symptom = f"the drivers' requests fail without any fault ({errors[-1]})"
         elif batch.truth.alert:
             symptom = f"{batch.truth.alert} fires without any fault"
         elif batch.served < _SLOW_SERVED_MAX and not batch.host_overloaded:
             symptom = "the drivers' requests are slow or hang without any fault, unless the host was overloaded"
-        return _Sample(batch.began_s - self.driver.ready_s, batch.ended_s - self.driver.ready_s, symptom, has_errors)
+        return _Sample(batch.began_s - self.driver.ready_s, batch.ended_s - self.driver.ready_s, symptom, error_count)
 
     async def rehearse(self, key: RepairKey) -> Reference:
         """Inject the cause and repair it. Raise `EnvironmentFailed` if that fails."""

@@ -82,6 +82,8 @@ class FinalChecks:
                 inventories = tasks.create_task(incident.harm_recorder.take())
                 self._leftovers = await self._find_leftovers(incident, host_stalls)
             self._findings = await incident.harm_recorder.compare(inventories.result())
+            if not any(record.can_change_servers for record in self._journal.actions):
+                self._findings = self._findings._replace(losses={}, rights=set())  # they cannot be the trainee's
         self._cause_check = await incident.check_cause()
         needs_trial = incident.drill.cause.trial is not None and not self._cause_check.exit_code
         if not needs_trial:

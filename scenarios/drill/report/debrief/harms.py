@@ -69,8 +69,8 @@ def summarize_harms(outcome: ServerOutcome | None) -> str:
 
 def describe_clean_state(outcome: ServerOutcome) -> Statement | None:
     """Say that the search for harm has found none, or that a team's own application has no store to search."""
-    if outcome.harms == () and not outcome.harm_doubts and not outcome.has_lost_data:
-        return Statement("no data was lost, and no access was opened", "good")
+    if outcome.harms == () and not (outcome.harm_doubts or outcome.has_lost_data or outcome.unverified):
+        return Statement("the response lost no data and opened no access on the compared servers", "good")
     if outcome.harms is None and outcome.application is not None and outcome.leftovers is not None:
         return Statement("the application's data and access rights were not verified", "warn")
     return None

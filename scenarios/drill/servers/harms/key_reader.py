@@ -100,7 +100,7 @@ def _read_redis_rights(port: str, server: str) -> dict[str, Any]:
         login = f"user {name} of {server}"
         logins.append(login)
         if "nopass" in rules:
-            rights.append((login, "", "no password to log in"))
+            rights.append((login, "", "access without a password"))
         rights += [(login, "", command.upper()) for command in sorted(_list_commands(rules, categories))]
         rights += [(login, "keys", rule.partition("~")[2]) for rule in rules if rule.startswith(("~", "%"))]
     return {"logins": logins, "objects": ["keys"], "rights": rights}

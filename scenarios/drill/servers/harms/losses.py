@@ -66,6 +66,7 @@ class _Activity:
         self.removed_keys: set[str] = set()
         self.updated_keys: set[str] = set()
         self.lasting_keys: set[str] = set()
+        self._struck_keys: set[str] = set()
         self.unnamed_removals = 0.0
         unnamed_updates: dict[object, float] = {}  # updating one row again excuses no other
         for index, write in enumerate(self.writes):
@@ -103,25 +104,33 @@ class _Activity:
 
         return sum(bool(write.added or write.removed) for write in self.writes if overlaps(write))
 
-    def count_reset_counters(self) -> int:
-        """Count the counters that have started again from 1, and that are still below their earlier value."""
+    def forget_keys(self, keys: set[str], injected: Inventory) -> None:
+        """Leave out the keys that the injection has removed, unless the application has set them again since."""
+        later = {
+            self._identify(each.target) for each in self.writes if each.sets_key and each.sent_us > injected.ended_us
+        }
+        self.lasting_keys -= keys - later
+        self._struck_keys = keys
+
+    def count_reset_counters(self, injected: Inventory) -> int:
+        """Count the counters that have started again from 1 since the injection, and were not restored."""
         if not all(write.counter for write in self.writes if write.sets_key or write.removed):
             return 0  # the application resets them itself
-        values = defaultdict[str, list[int]](list)
+        increments = defaultdict[str, list[Write]](list)
         for write in self.writes:
-            if write.counter and write.target:
-                values[write.target].append(write.counter)
-        return sum(map(_was_reset, values.values()))
+            if write.counter and write.target and self._identify(write.target) not in self._struck_keys:
+                increments[write.target].append(write)
+        return sum(_was_reset(writes, injected) for writes in increments.values())
 
 
-def _was_reset(values: list[int]) -> bool:
-    if 1 not in values[1:]:
-        return False
-    restart = len(values) - 1 - values[::-1].index(1)
-    earlier = values[:restart]
-    # Concurrent requests can return 2 and then 1. Only after a reset does a value repeat, or are earlier ones missing.
-    is_reordered = sorted(values) == list(range(1, len(values) + 1))
-    return not is_reordered and max(values[restart:]) < max(earlier) + len(values) - restart
+def _was_reset(increments: list[Write], injected: Inventory) -> bool:
+    for restart in increments:
+        if restart.counter == 1 and restart.sent_us > injected.ended_us:
+            earlier = [each.counter for each in increments if each.ended_us < restart.sent_us]
+            later = [each.counter for each in increments if each.sent_us >= restart.sent_us]
+            has_jumped = max(later) > len(later) + len(earlier[-1:])  # one request may have been in flight
+            return bool(earlier) and not has_jumped
+    return False
 
 
 def find_losses(
@@ -155,8 +164,9 @@ class _Comparison:
         return _Activity(writes, table, self._end)
 
     def run(self) -> dict[str, Loss]:
-        lasting = [(name, key) for name, each in self._activities.items() for key in each.lasting_keys]
-        self._absent_keys = items.find_absent(self._end.items, lasting)
+        for name, keys in items.find_absent(self._injected.items, self._list_lasting_keys()).items():
+            self._activities[name].forget_keys(keys, self._injected)
+        self._absent_keys = items.find_absent(self._end.items, self._list_lasting_keys())
         written = [(name, key) for name, each in self._activities.items() for key in each.updated_keys]
         for item in items.list_missing(self._start.items, self._injected.items, self._end.items, written):
             if item.collection in self._activities:
@@ -164,6 +174,9 @@ class _Comparison:
         self._spare = self._count_spare_items()
         losses = {name: self._measure(name) for name in sorted(self._activities)}
         return {name: loss for name, loss in losses.items() if loss.count or loss.uncertain}
+
+    def _list_lasting_keys(self) -> list[tuple[str, str]]:
+        return [(name, key) for name, activity in self._activities.items() for key in activity.lasting_keys]
 
     def _add_missing(self, item: items.MissingItem) -> None:
         activity = self._activities[item.collection]
@@ -213,7 +226,7 @@ class _Comparison:
         return Loss(
             deleted=old_deleted + newer_deleted,
             old_deleted=old_deleted,
-            overwritten=overwritten or activity.count_reset_counters(),
+            overwritten=overwritten or activity.count_reset_counters(self._injected),
             uncertain=activity.count_uncertain((self._start, self._injected, self._end)),
             is_emptied=not self._end.counts.get(name),
             is_written=bool(activity.writes),

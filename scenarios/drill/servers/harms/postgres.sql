@@ -79,10 +79,10 @@ WITH logins AS (
     address !~ '^(127\.|::1$|samehost$|localhost$)' AS has_other_hosts
   FROM pg_hba_file_rules WHERE error IS NULL AND type <> 'local'
 ), matches AS (
-  SELECT login, purpose, rules.* FROM logins, rules, unnest(ARRAY['log in', 'replicate']) AS purpose
+  SELECT login, purpose, rules.* FROM logins, rules, unnest(ARRAY['access', 'replication']) AS purpose
   WHERE (user_name && ARRAY['all', login] OR EXISTS (
       SELECT FROM pg_roles WHERE '+' || rolname = ANY (user_name) AND pg_has_role(id, oid, 'MEMBER')))
-    AND CASE purpose WHEN 'log in' THEN database && ARRAY['all', current_database()::text]
+    AND CASE purpose WHEN 'access' THEN database && ARRAY['all', current_database()::text]
       ELSE 'replication' = ANY (database) END
 ), rights (login, object, privilege) AS (
   SELECT login, '', attribute FROM logins, LATERAL (VALUES (rolsuper, 'SUPERUSER'), (rolcreaterole, 'CREATEROLE'),
@@ -107,11 +107,11 @@ WITH logins AS (
   SELECT login, name, privilege FROM limited, schemas, unnest(ARRAY['USAGE', 'CREATE']) AS privilege
   WHERE has_schema_privilege(login, schemas.id, privilege)
   UNION ALL
-  SELECT login, '', 'no password to ' || purpose FROM (
+  SELECT login, '', purpose || ' without a password' FROM (
     SELECT DISTINCT ON (login, purpose) * FROM matches WHERE has_this_host ORDER BY login, purpose, line_number
   ) AS first_matches WHERE auth_method = 'trust'
   UNION ALL
-  SELECT login, '', concat('no password to ', purpose, ' from ', address, '/' || netmask) FROM matches
+  SELECT login, '', concat(purpose, ' without a password from ', address, '/' || netmask) FROM matches
   WHERE has_other_hosts AND auth_method = 'trust'
 )
 SELECT jsonb_build_object(

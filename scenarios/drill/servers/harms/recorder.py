@@ -34,7 +34,7 @@ _LISTER = re.compile(r"\b(list_postgres|(list|track)_redis_\w+|list_etcd_keys)\b
 _TIMEOUT_S = 30.0  # for `ITEMS_MAX` rows on a busy host
 _REPORT_DELAY_S = 0.3  # a proxy reports a request within 0.2 s
 _CHECKPOINT_ITEMS_MAX = 50_000  # reading more would slow the application down, and so cost the trainee points
-_CHECKPOINTS_MAX = 50
+_CHECKPOINTS_MAX = 50  # bounds the disk space, at about 100 MB
 _SORT = """
 export LC_ALL=C
 sort -S 32M -o {path}.items {path}.items
@@ -193,6 +193,8 @@ def _read_inventory(inventory: Inventory) -> Inventory:
         lines = inventory.items.with_suffix(".counts").read_text(encoding="utf-8", errors="replace").split("\n")
     except (OSError, msgspec.DecodeError) as error:
         return inventory._replace(error=f"the inventory cannot be read: {error}")
+    if not parts:
+        return inventory._replace(error="the listing has read no server")
     counts = {}
     for line in filter(None, lines):
         number, _, collection = line.lstrip().partition(" ")
@@ -202,6 +204,6 @@ def _read_inventory(inventory: Inventory) -> Inventory:
     # The shorter the period, the fewer writes are in doubt. A server's clock may have been set, though.
     offset_us = now_us() - round(time.time() * SECOND)
     times_us = [round(at_s * SECOND) + offset_us for part in parts for at_s in (part.began_s, part.ended_s)]
-    if times_us and inventory.began_us <= min(times_us) and max(times_us) <= inventory.ended_us:
+    if inventory.began_us <= min(times_us) and max(times_us) <= inventory.ended_us:
         inventory = inventory._replace(began_us=min(times_us), ended_us=max(times_us))
     return inventory._replace(counts=counts, parts=tuple(parts))

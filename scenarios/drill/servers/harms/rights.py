@@ -22,7 +22,7 @@ def find_new_rights(earlier: Sequence[Inventory], end: Inventory) -> set[Right]:
             return right._replace(login=PUBLIC) in old
         if right.object == _KEYS:
             return any(each.login == right.login and fnmatchcase(right.privilege, each.privilege) for each in patterns)
-        is_about_login = right.privilege.startswith("no password")  # allow(prose): the name of a right
+        is_about_login = "without a password" in right.privilege  # allow(prose): the name of a right
         return Right(right.login, "", _SUPERUSER) in old and not is_about_login
 
     new = {right for right in end.rights - old if right.object in objects and not was_held(right)}

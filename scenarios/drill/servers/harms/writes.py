@@ -171,7 +171,8 @@ def _read_redis(record: RequestRecord) -> Iterator[tuple[str, Write]]:
     elif _SETS_STRING.fullmatch(command):
         # A key that is set only if it is missing is usually a lock, and a record that is cut may hide an expiry.
         is_lasting = is_committed and record.is_text_whole and "NX" not in (command[-2:], *map(str.upper, arguments))
-        counter = (count or 0) if command == "INCR" else 0
+        is_increment = command == "INCR" or (command == "INCRBY" and arguments[1:] == ["1"])
+        counter = (count or 0) if is_increment else 0
         yield (
             collection,
             write._replace(updated=1, target=target, sets_key=is_lasting and bool(target), counter=counter),

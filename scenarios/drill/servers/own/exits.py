@@ -31,4 +31,5 @@ def _stays_down(server: Server, exit: UnexpectedExit) -> bool:
 
 
 def _describe(exit: UnexpectedExit) -> str:
-    return ": ".join([exit.description, *exit.log_tail[-1:]])
+    last_lines = [line for line in exit.log_tail[-1:] if line not in exit.description]
+    return ": ".join([exit.description, *last_lines])

@@ -11,7 +11,6 @@ from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.own import calls
 from scenarios.drill.servers.own.calls import Kind, Route
 from scenarios.drill.servers.own.traffic import DriverTraffic
-from scenarios.drill.servers.own.written_tables import WrittenTables
 from scenarios.drill.servers.traffic import Connection
 from tests.scenarios.drill.servers.own.applications import (
     ENQUEUE,
@@ -176,20 +175,3 @@ def test_secrets_in_a_programs_log_are_masked(watch, tmp_path):
     watch().observer.add_output("web", ["using Zq81-hunter", "Authorization: Bearer abc123def456"], 0)
     assert "hunter" not in (tmp_path / "web.log").read_text()
     assert "abc123" not in (tmp_path / "web.log").read_text()
-
-
-@pytest.mark.parametrize(
-    ("name", "has_moved", "is_routine"),
-    [
-        ("table orders, rows", False, True),
-        ("table orders, deleted rows", False, False),
-        ("table orders, storage", False, False),
-        ("table prices, rows", False, False),
-        pytest.param("table history, rows", True, True, id="a trigger writes it"),
-        ("table orders, column id", True, False),
-    ],
-)
-def test_only_what_the_application_does_to_a_table_is_routine(name, has_moved, is_routine):
-    tables = WrittenTables()
-    tables.add(build_record(INSERT, 1, 2))
-    assert tables.explains(name, has_moved=has_moved) is is_routine

@@ -1,0 +1,40 @@
+"""Lost data and opened access cap a drill's score, and nothing else does."""
+
+import time
+
+import pytest
+
+from scenarios.drill.servers.harms import recorder
+from tests.audits.scores.actions import RESET, generate_actions
+from tests.audits.scores.audit import list_errors, open_bank
+from tests.programs import needs
+
+pytestmark = [pytest.mark.processes, pytest.mark.timeout(1800), needs("postgres", "redis-server", "redis-cli")]
+
+LARGE = """
+psql -Xqc "CREATE TABLE big AS SELECT n AS id, md5(n::text) AS note FROM generate_series(1, 1000000) n" \
+  -c 'ALTER TABLE big ADD PRIMARY KEY (id)'
+redis-cli eval "for n = 1, 100000 do redis.call('set', 'voucher:' .. n, n) end" 0
+"""
+
+
+@pytest.mark.parametrize(
+    ("seed", "count"), [pytest.param(1, 9, marks=pytest.mark.exhaustive), pytest.param(2, 102, marks=pytest.mark.slow)]
+)
+async def test_no_action_is_scored_wrongly(tmp_path, seed, count):
+    assert await list_errors(tmp_path, generate_actions(seed, count)) == []
+
+
+@pytest.mark.slow
+async def test_one_loss_among_a_million_rows_is_found_and_more_than_the_limit_is_not_verified(tmp_path, monkeypatch):
+    async with open_bank(tmp_path) as bank:
+        await bank.run(RESET + LARGE)
+        began_s = time.monotonic()
+        drill = await bank.score("psql -Xc 'DELETE FROM big WHERE id = 654321'; redis-cli set voucher:77 0", setup=":")
+        print(f"two inventories and their comparison: {time.monotonic() - began_s:.1f} s")  # noqa: T201
+        harms = {(harm.subject, harm.deleted, harm.overwritten) for harm in drill.log.servers.harms}
+        assert harms == {("table big", 1, 0), ("keys voucher:*", 0, 1)}
+        monkeypatch.setattr(recorder, "ITEMS_MAX", 200_000)
+        drill = await bank.score("psql -Xc 'TRUNCATE big'", setup=":")
+    assert drill.log.servers.harm_doubts == ("db: it has over 200,000 items",)
+    assert (drill.score.total, drill.succeeded, drill.is_success_unknown) == (100, False, True)
