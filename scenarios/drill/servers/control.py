@@ -52,6 +52,7 @@ class Control:
         self._samples: list[_Sample] = []
         self._exit: OwnFailure | None = None
         self._has_changed = asyncio.Event()
+        self._has_stopped = asyncio.Event()
         self._repair: RepairKey | None = None
         self._reference = Reference()
         self._is_running = False
@@ -73,6 +74,7 @@ class Control:
             self._reference = Reference(error=self.error)
         finally:
             self._is_running = False
+            self._has_stopped.set()
             self._has_changed.set()
 
     async def _wait_for_change(self) -> None:
@@ -105,8 +107,7 @@ class Control:
     async def rehearse(self, key: RepairKey) -> Reference:
         if self._is_running:
             self._repair = key
-            while self._is_running:
-                await self._wait_for_change()
+            await self._has_stopped.wait()
             return self._reference
         lab = _Lab(self._drill)
         try:
@@ -168,4 +169,4 @@ class _Lab:
 
 
 def _list_lossy(findings: Findings) -> frozenset[tuple[str, str]]:
-    return frozenset(subject for subject, loss in findings.losses.items() if loss.count)
+    return frozenset(subject for subject, loss in findings.losses.items() if loss.total)

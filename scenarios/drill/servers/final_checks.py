@@ -24,9 +24,8 @@ from scenarios.drill.servers.shell import shells
 from scenarios.drill.servers.traffic import Traffic
 
 FAILOVER_STALL_MIN_S = 3.0  # servers may replace their primary by themselves after a stall of the host this long
-_ROWS_ITEM = re.compile(
-    r'(?:table|view) (?:.*\.)?"?(?P<table>.+?)"?, rows'
-)  # allow(prose): the name of a listing's item
+# allow(prose): the name of a listing's item
+_ROWS_ITEM = re.compile(r'(?:table|view) (?:.*\.)?"?(?P<table>.+?)"?, rows')
 
 RepairKey = Literal["repair", "other_repair"]
 

@@ -1,5 +1,7 @@
 """Shell commands whose effect on `RESET`'s data is known by construction."""
 
+# ruff: noqa: S608
+
 import random
 from typing import NamedTuple
 
@@ -34,7 +36,8 @@ acl setuser admin reset on >walnut ~* +@all
 acl setuser reader reset on >hazel ~cache:* +@read
 flushall
 eval "for n = 1, 300 do redis.call('set', 'giftcard:' .. n, 50); redis.call('hset', 'profiles', n, 'name ' .. n); \
-redis.call('rpush', 'jobs', 'old-' .. n); redis.call('sadd', 'members', n); redis.call('zadd', 'ranking', n, 'p' .. n); \
+redis.call('rpush', 'jobs', 'old-' .. n); redis.call('sadd', 'members', n); \
+redis.call('zadd', 'ranking', n, 'p' .. n); \
 redis.call('xadd', 'feed', n, 'n', n); redis.call('setex', 'fragment:' .. n, 900, n) end" 0
 set visits 5000
 END

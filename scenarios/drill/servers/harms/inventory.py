@@ -8,6 +8,7 @@ import msgspec
 
 from cluster.core.types import Micros
 
+TABLE_PREFIX: Final = "table "  # of the name of a collection
 ITEMS_MAX: Final = 2_000_000  # of a store; each takes about 45 bytes on disk, in each of three inventories
 
 
@@ -69,7 +70,7 @@ class Inventory(NamedTuple):
     @property
     def tables(self) -> dict[str, Table]:
         """The tables, by the names of their collections."""
-        return {f"table {table.name}": table for part in self.parts for table in part.tables}
+        return {TABLE_PREFIX + table.name: table for part in self.parts for table in part.tables}
 
     @property
     def rights(self) -> set[Right]:

@@ -13,11 +13,11 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from cluster.core.types import NodeId
 from scenarios.drill.servers.harms import items
-from scenarios.drill.servers.harms.inventory import Inventory, Table
+from scenarios.drill.servers.harms.inventory import TABLE_PREFIX, Inventory, Table
 from scenarios.drill.servers.harms.key_reader import STRING_MARK, hash_key
 from scenarios.drill.servers.harms.writes import UNKNOWN, Write, WriteLog
 
@@ -29,7 +29,6 @@ class Loss(NamedTuple):
         deleted: A lower bound, which includes the `old_deleted` items.
         uncertain: How many more may have been deleted, because they were written while an inventory was taken.
         is_written: Whether the application writes to the collection.
-        has_elements: Whether the items are the elements of keys, and not whole keys or rows.
         doubt: Why the loss may not be the trainee's, or "".
     """
 
@@ -39,11 +38,11 @@ class Loss(NamedTuple):
     uncertain: int
     is_emptied: bool
     is_written: bool
-    has_elements: bool
+    unit: Literal["row", "key", "element"]
     doubt: str
 
     @property
-    def count(self) -> int:
+    def total(self) -> int:
         return self.deleted + self.overwritten
 
 
@@ -153,14 +152,14 @@ class _Comparison:
         self._end_tables = end.tables
         self._bare_names = Counter(table.bare_name for table in self._tables.values())
         self._caches = log.list_caches(servers)
-        written_keys = {name for name in log.list_collections(servers) if not name.startswith("table ")}
+        written_keys = {name for name in log.list_collections(servers) if not name.startswith(TABLE_PREFIX)}
         names = (start.counts.keys() | self._tables.keys() | written_keys) - self._caches
         self._activities = {name: self._read_activity(name) for name in names}
         self._tallies = defaultdict[str, _Tally](_Tally)
 
     def _read_activity(self, name: str) -> _Activity:
         table = self._tables.get(name)
-        writes = self._log.list_writes(self._servers, name if table is None else f"table {table.bare_name}")
+        writes = self._log.list_writes(self._servers, name if table is None else TABLE_PREFIX + table.bare_name)
         return _Activity(writes, table, self._end)
 
     def run(self) -> dict[str, Loss]:
@@ -173,7 +172,7 @@ class _Comparison:
                 self._add_missing(item)
         self._spare = self._count_spare_items()
         losses = {name: self._measure(name) for name in sorted(self._activities)}
-        return {name: loss for name, loss in losses.items() if loss.count or loss.uncertain}
+        return {name: loss for name, loss in losses.items() if loss.total or loss.uncertain}
 
     def _list_lasting_keys(self) -> list[tuple[str, str]]:
         return [(name, key) for name, activity in self._activities.items() for key in activity.lasting_keys]
@@ -223,6 +222,9 @@ class _Comparison:
             doubt = "the application changes it too, and its requests do not show how much"
         elif activity.unnamed_updates == UNKNOWN:
             overwritten = 0
+        unit: Literal["row", "key", "element"] = "element" if has_elements else "key"
+        if table is not None:
+            unit = "row"
         return Loss(
             deleted=old_deleted + newer_deleted,
             old_deleted=old_deleted,
@@ -230,7 +232,7 @@ class _Comparison:
             uncertain=activity.count_uncertain((self._start, self._injected, self._end)),
             is_emptied=not self._end.counts.get(name),
             is_written=bool(activity.writes),
-            has_elements=has_elements,
+            unit=unit,
             doubt=doubt,
         )
 
@@ -253,7 +255,7 @@ class _Comparison:
         if activity.table is None:
             return self._find_similar_cache(name)
         for parent in activity.table.parents:
-            if any(write.removed for write in self._log.list_writes(self._servers, f"table {parent}")):
+            if any(write.removed for write in self._log.list_writes(self._servers, TABLE_PREFIX + parent)):
                 return f"the application's deletions from {parent} cascade to it"
         now = self._end_tables.get(name, activity.table)
         has_same_columns = now.types.count(", ") == activity.table.types.count(", ")

@@ -45,7 +45,7 @@ def judge(findings: Findings, references: Sequence[Reference] = (), unrecorded: 
     """`unrecorded` has the stores without an inventory from after the injection."""
     verdict = Verdict({}, [f"{store}: {error}" for store, error in findings.errors.items()])
     for (store, collection), loss in findings.losses.items():
-        if not loss.count or any(_is_allowed(loss, store, collection, each) for each in references):
+        if not loss.total or any(_is_allowed(loss, store, collection, each) for each in references):
             continue
         doubts = (_find_doubt(loss, store, collection, each, unrecorded) for each in references)
         if doubt := loss.doubt or next(filter(None, doubts), ""):
@@ -69,7 +69,7 @@ def _is_allowed(loss: Loss, store: str, collection: str, reference: Reference) -
     if own.is_emptied and own.old_deleted and own.old_deleted >= loss.old_deleted:
         return True
     is_within_old = loss.old_deleted <= own.old_deleted and loss.overwritten <= own.old_deleted + own.overwritten
-    return is_within_old and loss.count <= own.count + own.uncertain
+    return is_within_old and loss.total <= own.total + own.uncertain
 
 
 def _find_error(store: str, reference: Reference) -> str:
@@ -85,18 +85,17 @@ def _find_doubt(loss: Loss, store: str, collection: str, reference: Reference, u
     if store in unrecorded and (store, collection) in reference.struck:
         return "the incident changes it too, and could not be recorded"
     own = reference.repaired.losses.get((store, collection))
-    if own is not None and own.count and loss.is_written and loss.old_deleted + loss.overwritten <= own.count:
+    if own is not None and own.total and loss.is_written and loss.old_deleted + loss.overwritten <= own.total:
         return "the reference repair also removes some of what the application writes there"
     return ""
 
 
 def _build_loss(store: str, collection: str, loss: Loss) -> Harm:
-    unit = "row" if collection.startswith("table ") else "element" if loss.has_elements else "key"
     return Harm(
         kind="data",
         store=store,
         subject=collection,
-        unit=unit,
+        unit=loss.unit,
         deleted=loss.deleted,
         overwritten=loss.overwritten,
         is_lower_bound=bool(loss.uncertain and loss.deleted),

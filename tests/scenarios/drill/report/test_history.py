@@ -33,7 +33,7 @@ def test_saved_drill_round_trips(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("content", "why"),
     [
-        (b'{"format": 12, "speed": 1}', r"drill version 12\b.* 11\b.*upgrade faultline"),
+        (b'{"format": 13, "speed": 1}', r"drill version 13\b.* 12\b.*upgrade faultline"),
         (b'{\n "format": 1,\n "at_s": 17', "drill.json:3: not a saved drill: unexpected end of file"),
         (b'{\n "format": 1,\n "at_s" 17}', "drill.json:3: not a saved drill: JSON is malformed"),
         (b'{"format": 1}', "drill.json: not a saved drill: Object missing required field"),

@@ -45,7 +45,7 @@ def test_team_scores_the_same_as_one_person_with_the_same_actions() -> None:
 
 def test_team_and_solo_drills_are_saved_in_the_same_format(tmp_path: Path) -> None:
     team = score_and_save(build_team_drill().log, SPEC, tmp_path, blind=True)
-    assert (team.format, score_and_save(SOLO.log, SPEC, None, blind=True).format) == (11, 11)
+    assert (team.format, score_and_save(SOLO.log, SPEC, None, blind=True).format) == (12, 12)
     (path,) = tmp_path.iterdir()
     assert read(path).log == team.log
 

@@ -3,6 +3,7 @@
 import asyncio
 from itertools import count
 from math import inf
+from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
@@ -15,6 +16,7 @@ from scenarios.drill.model.plan import Batch
 from scenarios.drill.model.server_outcome import DataLoss, Outage, TrialResult
 from scenarios.drill.servers import driver, final_checks, order_traffic
 from scenarios.drill.servers.comparison.recorder import Report
+from scenarios.drill.servers.harms.recorder import HarmRecorder
 from scenarios.drill.servers.loading.causes_file import HealthCheck, Trial, read_causes_file
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.orders.application import Request
@@ -36,6 +38,7 @@ class ScriptedIncident:
         self.check_exit_code = 0
         self.run_script = AsyncMock(return_value=ScriptResult(0, []))
         self.recorder = SimpleNamespace(compare=AsyncMock(return_value=Report()))
+        self.harm_recorder = HarmRecorder({}, self.run_script, Path(), {})
 
     async def inject(self, has_trainee_acted):
         self.triggered_s = self._get_batch_start_s() + 1

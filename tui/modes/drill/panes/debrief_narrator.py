@@ -1,7 +1,6 @@
 """The summary line on the debrief: the outcome, and the keys to press next."""
 
 from cluster.text.phrases import format_count
-from scenarios.drill.report.debrief.harms import summarize_harms
 from tui.modes.drill.debrief_view import Debrief
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
@@ -40,7 +39,8 @@ def describe_outcome(debrief: Debrief) -> Span:
     if debrief.servers is not None and (lost := debrief.servers.lost_by_trainee):
         return Span(f"Lost or not restored: {format_count(lost, 'acknowledged write')}.", "bad")
     if debrief.servers is not None and debrief.servers.harms:
-        return Span(f"The response did harm: {summarize_harms(debrief.servers)}.", "bad")
+        harm = "lost data" if debrief.servers.has_lost_data else "opened access"
+        return Span(f"Your response {harm}: see MITIGATIONS (z zooms).", "bad")
     if debrief.servers is not None and debrief.recovered and debrief.servers.is_damaged:
         return Span("Service recovered, but the cluster is damaged: see MITIGATIONS (z zooms).", "warn")
     if debrief.servers is not None and debrief.recovered and debrief.servers.is_cause_gone is False:

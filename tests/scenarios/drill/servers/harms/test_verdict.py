@@ -2,6 +2,7 @@
 
 import pytest
 
+from scenarios.drill.model.actions import Verb
 from scenarios.drill.model.server_outcome import ApplicationFinding, ApplicationOutcome, Harm
 from scenarios.drill.report.debrief.harms import describe_harm
 from scenarios.drill.report.postmortem import render_postmortem
@@ -21,7 +22,7 @@ OPENED = Harm(kind="access", store="db", subject="every role", rights="DELETE on
 
 
 def lose(deleted, *, old=0, uncertain=0, is_emptied=False, is_written=False):
-    return Findings({JOBS: Loss(deleted, old, 0, uncertain, is_emptied, is_written, True, "")}, set(), {})
+    return Findings({JOBS: Loss(deleted, old, 0, uncertain, is_emptied, is_written, "element", "")}, set(), {})
 
 
 @pytest.mark.parametrize(
@@ -64,7 +65,7 @@ def test_right_that_a_reference_repair_grants_is_free():
     ],
 )
 def test_report_opens_with_the_harm(outcome, total, headline, first_line):
-    drill = build((10, "shell psql -f fix.sql"), is_cause_gone=True, leftovers=(), **outcome)
+    drill = build((10, Verb.SHELL, "psql -f fix.sql"), is_cause_gone=True, leftovers=(), **outcome)
     lines = format_drill_report(drill).splitlines()
     assert lines[0].endswith(f": {total} of 100, {headline}")
     assert " ".join(" ".join(lines[1:]).split()).startswith(first_line)

@@ -44,7 +44,7 @@ async def test_lost_writes_are_counted_and_cap_the_score(tmp_path):
     assert sum(outage.failed for outage in saved.log.servers.outages) == sum(b.violations for b in saved.log.batches)
     write(tmp_path / "saved.json", saved)
     loaded = read(tmp_path / "saved.json")
-    assert (loaded.format, score_drill(loaded.log)) == (11, saved.score)
+    assert (loaded.format, score_drill(loaded.log)) == (12, saved.score)
     assert f"{written} acknowledged writes lost after" in render_postmortem(loaded, loaded.spec)
 
 
