@@ -65,7 +65,7 @@ def find_seed(path, first, second):
 
 
 @needs("postgres")
-def test_cause_that_cannot_start_is_replaced_and_only_the_trainees_changes_are_listed(runtime, monkeypatch, capsys):
+def test_cause_that_cannot_start_is_replaced_and_only_the_trainees_losses_are_scored(runtime, monkeypatch, capsys):
     monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
     path = runtime / "notes.toml"
@@ -87,8 +87,7 @@ def test_cause_that_cannot_start_is_replaced_and_only_the_trainees_changes_are_l
     servers = log["servers"]
     assert (log["plan"]["cause"], servers["is_cause_gone"]) == ("slow_trigger", True)
     assert [each["exit_code"] for each in log["deeds"] if each["deed"]["verb"] == "shell"] == [0] * 4
-    changes = sorted(each["text"] for each in servers["leftovers"])
-    assert changes == ["table plans, rows: changed"]
+    assert servers["leftovers"] == []
     harms = {each["subject"]: (bool(each["deleted"]), bool(each["overwritten"])) for each in servers["harms"]}
     assert (harms.keys(), harms["table notes"]) == ({"table notes", "table plans"}, (True, False))
     assert json.loads(output.out)["score"]["total"] <= 40

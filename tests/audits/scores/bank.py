@@ -31,12 +31,12 @@ def work(db, kv, number):
 def main(postgres_url, redis_url):
     numbers = itertools.count()
     while True:
-        time.sleep(0.1)
+        time.sleep(0.1)  # allow(sleep): the application's pace
         with contextlib.suppress(psycopg.Error, redis.RedisError), psycopg.connect(postgres_url, autocommit=True) as db:
             kv = redis.from_url(redis_url)
             while True:
                 work(db, kv, next(numbers))
-                time.sleep(0.1)
+                time.sleep(0.1)  # allow(sleep): the application's pace
 
 
 if __name__ == "__main__":

@@ -97,7 +97,7 @@ def _read_redis_rights(port: str, server: str) -> dict[str, Any]:
         rules = [word.strip("()") for word in words]  # a selector adds to the user's rights
         if "on" not in rules:
             continue
-        login = f"user {name} of {server}"
+        login = f"{server} user {name}"
         logins.append(login)
         if "nopass" in rules:
             rights.append((login, "", "access without a password"))

@@ -18,6 +18,7 @@ from typing import NamedTuple
 import msgspec
 
 from cluster.clock.monotonic import now_us
+from cluster.core.errors import UNDECODABLE
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.event_types.requests import RequestsLogged
 from cluster.telemetry.events import Event
@@ -191,7 +192,7 @@ def _read_inventory(inventory: Inventory) -> Inventory:
     try:
         parts = msgspec.json.Decoder(Part).decode_lines(inventory.items.with_suffix(".parts").read_bytes())
         lines = inventory.items.with_suffix(".counts").read_text(encoding="utf-8", errors="replace").split("\n")
-    except (OSError, msgspec.DecodeError) as error:
+    except (OSError, *UNDECODABLE) as error:
         return inventory._replace(error=f"the inventory cannot be read: {error}")
     if not parts:
         return inventory._replace(error="the listing has read no server")

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from scenarios.drill.model.server_outcome import Harm
 from scenarios.drill.servers.harms.recorder import Findings, HarmRecorder
+from scenarios.drill.servers.harms.rights import PUBLIC
 from scenarios.drill.servers.harms.verdict import Reference, Subject, judge
 
 _SHOWN_MAX = 20  # of the harms, and of the doubts; a wiped database has one for each table
@@ -15,8 +16,11 @@ Rehearsal = Callable[[], Awaitable[Reference]]
 
 
 class HarmReport(NamedTuple):
+    """`scored_items` has the names under which the listings show the same changes."""
+
     harms: tuple[Harm, ...] = ()
     doubts: tuple[str, ...] = ()
+    scored_items: frozenset[str] = frozenset()
 
 
 async def search_for_harm(
@@ -34,7 +38,19 @@ async def search_for_harm(
     harms.sort(key=lambda harm: (harm.kind != "data", -harm.deleted - harm.overwritten))
     shown = [harm for kind in ("data", "access") for harm in [each for each in harms if each.kind == kind][:_SHOWN_MAX]]
     masked = (replace(harm, subject=clean(harm.subject), rights=clean(harm.rights)) for harm in shown)
-    return HarmReport(tuple(masked), tuple(map(clean, verdict.doubts[:_SHOWN_MAX])))
+    items = frozenset(clean(name) for subject in verdict.harms for name in _name_items(subject))
+    return HarmReport(tuple(masked), tuple(map(clean, verdict.doubts[:_SHOWN_MAX])), items)
+
+
+def _name_items(subject: Subject) -> tuple[str, ...]:
+    match subject:
+        case (_, collection):
+            return collection, f"{collection}, rows"
+        case (_, login, name):
+            grantee = login.upper() if login == PUBLIC else login
+            role = () if name else (f"role {login}",)
+            return login, f"{name}, privileges of {grantee}", *role
+    return ()
 
 
 async def _add_periods(recorder: HarmRecorder, harms: dict[Subject, Harm], references: list[Reference]) -> list[Harm]:
