@@ -9,7 +9,7 @@ SELECT extract(epoch FROM clock_timestamp()) AS ended_s \gset
 
 -- A row is hashed by the columns that its table had at the start, so that an added column changes no row. If one of
 -- those is missing, it may have been renamed, so as many columns are taken by position. A crash empties an unlogged
--- table, so that holds nothing that must last.
+-- table, so one that was unlogged from the start holds nothing that must last.
 WITH RECURSIVE earlier AS (
   SELECT entry.* FROM unnest(string_to_array(:'start', E'\n')) AS line,
     json_to_recordset(nullif(line, '')::json -> 'tables') AS entry (name text, columns text[])
@@ -22,7 +22,8 @@ WITH RECURSIVE earlier AS (
     SELECT attname::text FROM pg_attribute WHERE attrelid = pg_class.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum
   ) AS all_columns
   FROM pg_class
-  WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence = 'p' AND oid::regclass::text <> :'skipped'
+  WHERE relkind IN ('r', 'p') AND NOT relispartition AND oid::regclass::text <> :'skipped'
+    AND (relpersistence = 'p' OR oid::regclass::text IN (SELECT name FROM earlier))
     AND relnamespace::regnamespace::text !~ '^(pg_|information_schema$)'
 ), hashed AS (
   SELECT tables.*, CASE WHEN known IS NULL THEN all_columns WHEN known <@ all_columns THEN known
