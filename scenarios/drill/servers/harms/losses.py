@@ -152,6 +152,7 @@ class _Comparison:
         self._end_tables = end.tables
         self._bare_names = Counter(table.bare_name for table in self._tables.values())
         self._caches = log.list_caches(servers)
+        # allow(prose): the name of a collection
         written_keys = {name for name in log.list_collections(servers) if not name.startswith(TABLE_PREFIX)}
         names = (start.counts.keys() | self._tables.keys() | written_keys) - self._caches
         self._activities = {name: self._read_activity(name) for name in names}
