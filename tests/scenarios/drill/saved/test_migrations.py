@@ -13,6 +13,7 @@ from scenarios.drill.saved.saved_drill import FORMAT, SavedDrill, from_document,
 
 RELEASED = Path(__file__).parents[3] / "released"
 SAMPLES = {sample.relative_to(RELEASED).as_posix(): sample for sample in sorted(RELEASED.glob("*/drill-*.json"))}
+SAMPLES["unreleased"] = Path(__file__).with_name("drill-12.json")  # a repair with FLUSHALL
 
 
 def test_every_format_has_a_sample():
