@@ -41,7 +41,8 @@ class MissingItem(NamedTuple):
 
 def list_missing(start: Path, injected: Path, end: Path, written: Iterable[tuple[str, str]]) -> Iterator[MissingItem]:
     """Yield the old items that `end` lacks. No item has moved to the collections and keys in `written`."""
-    with closing(sqlite3.connect("")) as database:  # without a name, it spills into a temporary file
+    # Without a name, it spills into a temporary file. Any thread may close an abandoned generator.
+    with closing(sqlite3.connect("", check_same_thread=False)) as database:
         database.executescript(
             "CREATE TABLE missing (collection, key, content); CREATE TABLE new (collection, key, content);"
             "CREATE TABLE written (collection, key)"
