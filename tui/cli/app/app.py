@@ -22,7 +22,6 @@ from cluster.user_systems.app_cells.runs import Runner
 from cluster.user_systems.app_cells.simulated import SimulatedRunner
 from cluster.user_systems.app_cells.sweep import PAUSE_US, WORK_US, TableOptions, TableSweep, check_file
 from cluster.user_systems.server_spec import NO_WORKLOAD, build_server_spec, load_servers
-from cluster.user_systems.sim.runtimes.base import USE_OWN
 from cluster.user_systems.sim.runtimes.native.build import explain_unavailable
 from cluster.user_systems.sim.search.sweep import open_servers
 from cluster.user_systems.sim.servers.files import load_simulated_servers
@@ -197,9 +196,5 @@ def _open_runner(path: str, params: Mapping[str, str], seed: int, *, is_real_tim
         yield RealTimeRunner(build_server_spec(path, workload=NO_WORKLOAD, params=params, seed=seed))
         return
     file = load_simulated_servers(path, NO_WORKLOAD, params)
-    try:
-        with open_servers(file, params) as program:
-            yield SimulatedRunner(program, file, seed)
-    except UsageError as error:
-        error.args = (str(error).replace(USE_OWN, "add --real-time"),)
-        raise
+    with open_servers(file, params) as program:
+        yield SimulatedRunner(program, file, seed)

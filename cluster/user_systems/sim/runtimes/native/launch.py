@@ -54,7 +54,7 @@ class ServerRuntime(NativeRuntime, frozen=True):
 
     @staticmethod
     def advise_on_refusal(feature: str) -> str:
-        return USE_OWN
+        return f"{USE_OWN}, or with app --real-time"
 
     def is_dependency(self, path: str) -> bool:
         # A repro of servers also records the system's files. Those in /proc describe one process, and have its ID.
