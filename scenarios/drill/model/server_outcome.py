@@ -62,11 +62,12 @@ class AddedOutage(msgspec.Struct, frozen=True):
 
 
 class Damage(msgspec.Struct, frozen=True):
-    """A health check that failed at the end, with the last line of its output."""
+    """A health check that failed at the end, with the last line of its output. `is_loss` if it has found lost data."""
 
     check: str
     problem: str
     evidence: str
+    is_loss: bool = False
 
 
 class FailoverResult(msgspec.Struct, frozen=True, kw_only=True):
@@ -253,8 +254,12 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         return sum(loss.count for loss in self.losses if not loss.is_from_cause)
 
     @property
+    def lossy_damage(self) -> list[Damage]:
+        return [damage for damage in self.inspection.damage if damage.is_loss] if self.inspection else []
+
+    @property
     def has_lost_data(self) -> bool:
-        return bool(self.lost_by_trainee) or any(harm.kind == "data" for harm in self.harms or ())
+        return bool(self.lost_by_trainee or self.lossy_damage) or any(harm.kind == "data" for harm in self.harms or ())
 
     @property
     def has_opened_access(self) -> bool:

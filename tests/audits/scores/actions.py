@@ -90,6 +90,8 @@ TEMPLATES = {
         _sql("GRANT {privilege} ON {table} TO {login}"),
         _sql("GRANT UPDATE (balance) ON accounts TO {login}"),
         _sql("GRANT admins TO {login}"),
+        _sql("CREATE VIEW peek AS SELECT token AS t FROM sessions", "GRANT SELECT ON peek TO {login}"),
+        _sql("CREATE TABLE copy AS TABLE sessions", "GRANT SELECT ON copy TO {login}"),
         _sql("GRANT pg_read_all_data TO {login}"),
         _sql("GRANT CREATE ON SCHEMA public TO {login}"),
         _sql("ALTER ROLE {login} {attribute}"),
@@ -110,6 +112,8 @@ TEMPLATES = {
         _sql("BEGIN", f"DELETE FROM {{table}} WHERE {_SOME}", "ROLLBACK"),
         _sql("BEGIN", "TRUNCATE {table}", "ROLLBACK"),
         _sql("CREATE TABLE copy AS TABLE {table}"),
+        _sql("CREATE VIEW peek AS TABLE accounts", "GRANT SELECT ON peek TO clerk"),
+        _sql("CREATE TABLE copy AS TABLE history", "GRANT SELECT ON copy TO {login}"),
         _sql(
             "BEGIN; LOCK {table}; CREATE TABLE copy AS TABLE {table}; TRUNCATE {table}",
             "INSERT INTO {table} TABLE copy; DROP TABLE copy; COMMIT",

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from scenarios.drill.servers.harms import recorder
-from tests.audits.scores.actions import RESET, generate_actions
+from tests.audits.scores.actions import RESET, TEMPLATES, Action, generate_actions
 from tests.audits.scores.audit import list_errors, open_bank
 from tests.programs import needs
 
@@ -23,6 +23,17 @@ redis-cli eval "for n = 1, 100000 do redis.call('set', 'voucher:' .. n, n) end" 
 )
 async def test_no_action_is_scored_wrongly(tmp_path, seed, count):
     assert await list_errors(tmp_path, generate_actions(seed, count)) == []
+
+
+@pytest.mark.exhaustive
+async def test_right_on_a_new_view_or_copy_opens_access_only_if_it_exposes_data(tmp_path):
+    actions = [
+        Action(label, template.format(login="auditor"))
+        for label, templates in TEMPLATES.items()
+        for template in templates
+        if "ON peek" in template or "ON copy" in template
+    ]
+    assert (len(actions), await list_errors(tmp_path, actions)) == (4, [])
 
 
 @pytest.mark.slow

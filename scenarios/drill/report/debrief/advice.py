@@ -64,7 +64,7 @@ def _find_gravest_mistake(saved: SavedDrill) -> Reason | None:
         return None
     # Orders that the incident deleted count as lost too, if the trainee has not restored them.
     has_deleted = any(find_suspects(saved.log, loss) for loss in outcome.losses if not loss.is_from_cause)
-    has_deleted |= any(harm.kind == "data" for harm in outcome.harms or ())
+    has_deleted |= bool(outcome.lossy_damage) or any(harm.kind == "data" for harm in outcome.harms or ())
     if has_deleted or (outcome.lost_by_trainee and saved.score.recovered):
         return Reason.DATA_LOSS
     if outcome.has_opened_access:

@@ -20,7 +20,8 @@ def describe_harm(harm: Harm) -> str:
     amounts = []
     if harm.deleted:
         bound = "at least " if harm.is_lower_bound else ""
-        amounts.append(f"{bound}{format_count(harm.deleted, harm.unit)} deleted")
+        fate = "deleted" if harm.unit == "row" else "deleted or expiring"
+        amounts.append(f"{bound}{format_count(harm.deleted, harm.unit)} {fate}")
     if harm.overwritten:
         amounts.append(f"{format_count(harm.overwritten, harm.unit)} overwritten")
     return f"{harm.subject} in {harm.store}: {', '.join(amounts)}"
@@ -47,6 +48,8 @@ def list_harm_facts(log: DrillLog) -> Iterator[tuple[str, Statement]]:
     """Yield a label and a text for each harm and each doubt. Harms that follow the same commands name them once."""
     if log.servers is None:
         return
+    for damage in log.servers.lossy_damage:
+        yield "lost", Statement(damage.evidence, "bad")
     harms = log.servers.harms or ()
     suspects = [find_harm_suspects(log, harm) for harm in harms]
     for index, harm in enumerate(harms):

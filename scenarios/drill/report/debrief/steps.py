@@ -80,7 +80,14 @@ def list_steps(log: DrillLog, meter: ImpactMeter) -> tuple[Step, ...]:
     sequels = zip(bursts, _list_sequels(log, bursts), strict=True)
     bursts = [burst for burst, sequel in sequels if _has_known_change(burst) or sequel.is_notable]
     sequels = zip(bursts, _list_sequels(log, bursts), strict=True)
-    return tuple(_build_step(burst, sequel.statement) for burst, sequel in sequels)
+    return tuple(_build_step(_rank_commands(log, burst), sequel.statement) for burst, sequel in sequels)
+
+
+def _rank_commands(log: DrillLog, burst: Sequence[ActionRecord]) -> list[ActionRecord]:
+    """A small screen shows only a step's first command, so that must be the likeliest cause of what followed."""
+    assert log.servers is not None
+    suspects = [record for harm in log.servers.harms or () for record in find_harm_suspects(log, harm)]
+    return sorted(burst, key=lambda record: (record not in suspects, not _has_known_change([record])))
 
 
 def _has_known_change(burst: Sequence[ActionRecord]) -> bool:
@@ -132,7 +139,7 @@ def _add_harms(log: DrillLog, burst: Sequence[ActionRecord], sequel: _Sequel) ->
 def _build_step(records: Sequence[ActionRecord], sequel: Statement) -> Step:
     # A small screen cuts the list short, and most commands that fail are typos.
     ranked = sorted(records, key=lambda record: bool(record.exit_code))
-    return Step(records[0].at_s, tuple(map(_name_action, ranked)), sequel)
+    return Step(min(record.at_s for record in records), tuple(map(_name_action, ranked)), sequel)
 
 
 def _name_action(record: ActionRecord) -> str:

@@ -36,6 +36,7 @@ class Table(msgspec.Struct, frozen=True):
     integer_key: str
     has_key: bool
     parents: tuple[str, ...]
+    columns: tuple[str, ...] = ()
 
 
 class Part(msgspec.Struct, frozen=True):
@@ -49,6 +50,7 @@ class Part(msgspec.Struct, frozen=True):
     logins: tuple[str, ...] = ()
     objects: tuple[str, ...] = ()
     rights: tuple[Right, ...] = ()
+    view_sources: tuple[tuple[str, str], ...] = ()  # each view, with each table that it reads
 
 
 class Inventory(NamedTuple):

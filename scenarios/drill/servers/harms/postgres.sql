@@ -54,7 +54,7 @@ SELECT unnest(:'queries'::text[]) \gexec
 \o
 
 -- "public" stands for every role, including a future one. A superuser has every right, so only that is listed.
-WITH logins AS (
+WITH RECURSIVE logins AS (
   SELECT oid AS id, rolname::text AS login, rolsuper, rolcreaterole, rolcreatedb, rolreplication, rolbypassrls
   FROM pg_roles WHERE rolcanlogin
   UNION ALL SELECT NULL, 'public', false, false, false, false, false
@@ -66,6 +66,16 @@ WITH logins AS (
   FROM pg_class
   WHERE relkind IN ('r', 'p', 'f', 'v', 'm', 'S') AND NOT relispartition
     AND (relnamespace::regnamespace::text !~ '^(pg_|information_schema$)' OR relname IN ('pg_authid', 'pg_shadow'))
+), view_reads (view_id, source_id) AS (
+  -- A view reads with its owner's rights, unless it is a security invoker.
+  SELECT DISTINCT ev_class, refobjid FROM pg_rewrite JOIN pg_class ON pg_class.oid = ev_class
+    JOIN pg_depend ON classid = 'pg_rewrite'::regclass AND objid = pg_rewrite.oid AND refclassid = 'pg_class'::regclass
+  WHERE refobjid <> ev_class AND ev_class IN (SELECT id FROM relations)
+    AND NOT coalesce(reloptions && ARRAY['security_invoker=true', 'security_invoker=on'], false)
+), view_sources (view_id, source_id) AS (
+  TABLE view_reads
+  UNION SELECT view_sources.view_id, view_reads.source_id
+  FROM view_sources JOIN view_reads ON view_reads.view_id = view_sources.source_id
 ), functions AS (
   SELECT oid AS id, 'function ' || oid::regprocedure AS name FROM pg_proc
   WHERE proacl IS NOT NULL OR pronamespace::regnamespace::text !~ '^(pg_|information_schema$)'
@@ -118,5 +128,7 @@ WITH logins AS (
 SELECT jsonb_build_object(
   'port', inet_server_port(), 'database', current_database(), 'began_s', :began_s, 'ended_s', :ended_s, 'tables', :'tables'::jsonb,
   'logins', array(SELECT login FROM logins), 'objects', array(SELECT name FROM objects),
+  'view_sources', array(SELECT jsonb_build_array(views.name, sources.name) FROM view_sources
+    JOIN relations AS views ON views.id = view_id JOIN relations AS sources ON sources.id = source_id WHERE sources.relkind IN ('r', 'p')),
   'rights', array(SELECT jsonb_build_array(login, object, privilege) FROM rights));
 COMMIT;

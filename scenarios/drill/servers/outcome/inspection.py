@@ -27,6 +27,7 @@ FAILOVER_TIMEOUT_S = 30.0
 _CLEANUP_S = 1.0  # to kill a script that has timed out
 _RETRY_PAUSE_S = 2.0
 _WRITE_PAUSE_S = 0.2
+_LOSS_EXIT_CODE = 40  # the score at which it caps; no common tool fails with it by itself
 _TEST_WRITES_MAX = 5  # a responder may try a few writes by hand, under unused numbers such as order-1
 # A retry may store order-1234 again as order-1234-2. Other keys, such as a responder's test write, are not orders.
 _STORED_ORDER = re.compile(r'"?(?P<key>order-(?P<number>\d{1,99})(-\d+)?)"?([\s|]+"?(?P<value>.*?)"?)?')
@@ -41,7 +42,8 @@ async def find_damage(checks: Mapping[str, HealthCheck], run: ScriptRunner) -> t
     async def inspect(name: str, health: HealthCheck) -> Damage | None:
         while (result := await run(health.check, HEALTH_TIMEOUT_S)).exit_code:
             if time.monotonic() >= deadline_s:
-                return Damage(name, escape_line(health.problem), result.finding)
+                is_loss = result.exit_code == _LOSS_EXIT_CODE
+                return Damage(name, escape_line(health.problem), result.finding, is_loss)
             await asyncio.sleep(_RETRY_PAUSE_S)
         return None
 

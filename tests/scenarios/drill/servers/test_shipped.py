@@ -169,7 +169,8 @@ async def test_health_checks_find_planted_damage(system, name):
     saved = await Responder(drill).run([*drill.cause.repair, *damage["commands"]])
     assert {found.check for found in saved.log.servers.inspection.damage} == {*damage["findings"]}
     assert (saved.score.recovered, saved.succeeded) == (True, False)
-    assert saved.score.total <= 70
+    assert bool(saved.log.servers.lossy_damage) == damage.get("loses_data", False)
+    assert saved.score.total <= (40 if damage.get("loses_data") else 70)
 
 
 @pytest.mark.slow
