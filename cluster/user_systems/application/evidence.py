@@ -8,14 +8,12 @@ from cluster.telemetry.applications.activity import Activity
 from cluster.telemetry.applications.work import RequestKind, StruckRequest, Work, select_telling
 from cluster.text.phrases import format_count, join_words
 from cluster.user_systems.application.declarations import Declarations, quote_optional
-from cluster.user_systems.application.faults import FaultHistory
+from cluster.user_systems.application.faults import DAMAGING_VERBS, FaultHistory
 from cluster.user_systems.application.habits import Roles, is_gate
 from cluster.user_systems.application.kinds import RECURRING_MIN
 from cluster.user_systems.application.patterns import Pattern
 
 SUCCESSES_MIN: Final = 10  # a run with fewer successful requests or operations is vacuous
-# These can damage what earlier requests have stored, so they test something even after the last request.
-_DAMAGING_VERBS: Final = frozenset(("crash", "power", "stop", "wipe", "disk", "action"))
 
 
 class Vacuity(NamedTuple):
@@ -97,7 +95,7 @@ class Evidence(NamedTuple):
     def _have_faults_come_too_late(self) -> bool:
         """A script may well strike after the work, as a test of durability does. Random faults are meant to meet it."""
         faults = self.faults
-        if not faults.has_begun or not faults.are_all_random or faults.verbs & _DAMAGING_VERBS:
+        if not faults.has_begun or not faults.are_all_random or faults.verbs & DAMAGING_VERBS:
             return False
         return bool(self.work.kinds) and not self.work.has_met_fault and not self.has_workload
 

@@ -8,6 +8,8 @@ from cluster.telemetry.events import FaultBegan, FaultEnded
 
 NEMESIS: Final = "nemesis"  # the `FaultBegan.by` of a random fault
 AFTERMATH_US: Final[Micros] = 6 * SECOND  # a request that a fault has lost can time out this long after the fault
+# These can damage what earlier requests have stored, so they test something even after the last request.
+DAMAGING_VERBS: Final = frozenset(("crash", "power", "stop", "wipe", "disk", "action"))
 
 
 class FaultHistory:
@@ -19,6 +21,7 @@ class FaultHistory:
         healed_us: When a fault ended last, in lab time, or 0.
         longest_us: The length of the longest fault that has ended.
         action_targets: The nodes for which a command of the user's has run.
+        durability_targets: The nodes whose stored data the user has tested with a fault of their own choice.
     """
 
     def __init__(self, to_lab_us: Callable[[Micros], Micros] = int) -> None:
@@ -30,6 +33,7 @@ class FaultHistory:
         self.healed_us: Micros = 0
         self.longest_us: Micros = 0
         self.action_targets: set[NodeId] = set()
+        self.durability_targets: set[NodeId] = set()
 
     def handle_event(self, event: FaultBegan | FaultEnded) -> None:
         at_us = self.to_lab_us(event.at_us)
@@ -44,6 +48,8 @@ class FaultHistory:
             self.are_all_random &= event.by == NEMESIS
             if event.kind == "action":
                 self.action_targets.update(event.targets)
+            if event.kind in DAMAGING_VERBS and event.by != NEMESIS:
+                self.durability_targets.update(event.targets)
 
     def __contains__(self, fault_id: int) -> bool:
         return fault_id in self._began_us

@@ -71,7 +71,8 @@ class ApplicationChecks:
     def _report_unused_servers(self) -> None:
         """A check of a database that the application has never reached passes all too easily."""
         traffic = self._count_traffic() - self._traffic_before_work
-        used = {server.group for server in self._spec.servers if traffic[server.node]}
+        tested = self._tally.faults.durability_targets  # a check can read what a setup step has stored there
+        used = {server.group for server in self._spec.servers if traffic[server.node] or server.node in tested}
         used |= self._tally.list_targets()  # a fault may have lost the only request
         for server in self._spec.servers:
             if server.proxied and not (server.group in used or server.is_driver or server.is_optional):
