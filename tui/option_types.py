@@ -20,6 +20,8 @@ from cluster.commands.tuning import TuningChange, parse_assignment
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.text.input_limits import NUMBER_DIGITS_MAX
+lazy from cluster.commands.settings import list_setting_names
+lazy from cluster.commands.zone_options import PRESETS
 
 
 def _spellings_hint(text: str) -> str:
@@ -98,9 +100,9 @@ class OperationsPerSecond(DecimalNumber):
 
 
 class TuningAssignment(click.ParamType[TuningChange]):
-    """`FIELD=VALUE` for a setting of the lab's `tune` command, converted to a normalized `(field, value)` pair."""
+    """`NAME=VALUE` for a setting of the lab, converted to a normalized `(field, value)` pair."""
 
-    name = "FIELD=VALUE"
+    name = "NAME=VALUE"
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> TuningChange:
         try:
@@ -112,7 +114,7 @@ class TuningAssignment(click.ParamType[TuningChange]):
         name, equals, _ = incomplete.partition("=")
         field = find_parameter(name) if equals else None
         offers = (
-            [f"{name}={value}" for value in field.examples] if field else [f"{name}=" for name in TUNABLE_PARAMETERS]
+            [f"{name}={value}" for value in field.examples] if field else [f"{name}=" for name in list_setting_names()]
         )
         return [CompletionItem(offer) for offer in offers if offer.startswith(incomplete)]
 
@@ -123,8 +125,17 @@ set_option = click.option(
     "tuning",
     multiple=True,
     type=TuningAssignment(),
-    help=f"Override a gossip or failure detector setting at startup (repeatable). "
-    f"Fields: {', '.join(TUNABLE_PARAMETERS)}.",
+    help="Start with another value of a setting, such as election-timeout, heartbeat-interval, "
+    f"{', '.join(TUNABLE_PARAMETERS)}. Repeatable.",
+)
+
+zones_option = click.option(
+    "--zones",
+    default="",
+    metavar="ZONES",
+    shell_complete=lambda ctx, param, incomplete: [name for name in PRESETS if name.startswith(incomplete)],
+    help="Place the nodes and clients in zones: three-zones, two-regions, three-regions, or your own, as in "
+    "'us=n1,n2 eu=n3 us:eu=80ms'.",
 )
 
 keep_going_option = click.option(
@@ -139,6 +150,12 @@ log_test_option = click.option(
     metavar="NAME|LINE",
     help="In the log of a Raft, show the test with this name, or at this line.  [default: the first that went wrong]",
 )
+
+
+def given_or_none(ctx: click.Context, name: str) -> int | None:
+    """Return the value of a numeric option, or None if it has its default."""
+    is_default = ctx.get_parameter_source(name) is click.core.ParameterSource.DEFAULT
+    return None if is_default else int(ctx.params[name])
 
 
 def list_given_options(ctx: click.Context, allowed: Container[str]) -> list[str]:

@@ -7,10 +7,14 @@ A few clients that each wait 200 ms for a slow disk leave gaps too, and one such
 writes around it tell the two apart. After a pause, the next write is fast. On a slow disk, it takes as long again, so
 the gap is part of a slow period. A gap is therefore *undecided* until the next write has succeeded.
 
+In a cluster with zones, a request counts as sent later by the time that distance adds to it. A write from a far zone
+is therefore slow only if it takes `OUTAGE_MIN_US` longer than usual.
+
 Invariant: the totals never decrease, and no time is both slow and an outage.
 """
 
 from collections import deque
+from collections.abc import Callable
 from typing import Final, NamedTuple
 
 import msgspec
@@ -58,9 +62,11 @@ class Service(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class OutageMeter:
-    """Feed it the records of all clients in time order."""
+    """Feed it the records of all clients in time order. With zones, pass `ZoneMeter.predict_latency_us`."""
 
-    def __init__(self) -> None:
+    def __init__(self, predict_distance_us: Callable[[HistoryLine], Micros] = lambda line: 0) -> None:
+        self._predict_distance_us = predict_distance_us
+        self._distances_us: dict[int, Micros] = {}  # by process: the part of `_invoked_us` that is distance
         self._gaps = GapMeter(on_gap=self._judge_gap)
         self._invoked_us: dict[int, Micros] = {}  # by process, for each pending request
         self._last_us: Micros = 0
@@ -86,10 +92,13 @@ class OutageMeter:
         if line.kind == "invoke":
             self._latency_us = 0
             self._gaps.feed(line)
-            self._invoked_us[line.process] = line.at_us
+            self._distances_us[line.process] = self._predict_distance_us(line)
+            self._invoked_us[line.process] = line.at_us + self._distances_us[line.process]
             return
 
-        request = Period(self._invoked_us.pop(line.process, line.at_us), line.at_us)
+        sent_us = self._invoked_us.pop(line.process, line.at_us) - self._distances_us.pop(line.process, 0)
+        # The prediction is repeated, because another leader may have served the request.
+        request = Period(min(sent_us + self._predict_distance_us(line), line.at_us), line.at_us)
         self._latency_us = request.length_us if line.kind == "ok" else 0
         if line.kind != "ok":
             self._failed_us = line.at_us
@@ -144,6 +153,7 @@ class OutageMeter:
             self._add_outage(gap)
         self._undecided.clear()
         self._invoked_us.clear()
+        self._distances_us.clear()
         self._gaps = GapMeter(on_gap=self._judge_gap)
 
     def find_decided_us(self, now_us: Micros) -> Micros:

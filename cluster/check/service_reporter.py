@@ -1,14 +1,15 @@
 """Runs an `OutageMeter` over the history of a lab, whose clients can die or be reset, and builds `ServiceReport`s."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.check.outages import OutageMeter, Period
+from cluster.check.zone_meter import ZoneMeter
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.event_types.service_report import Periods, ServiceReport
-from cluster.telemetry.history.histories import client_of_process
+from cluster.telemetry.history.histories import client_of_process, find_client_number
 from cluster.telemetry.history.history_line import RESET_OPERATION, HistoryLine
 
 # A report repeats a period for this long, because a dashboard that falls behind skips some reports.
@@ -19,10 +20,11 @@ _RESTART_MAX_US: Final[Micros] = 3 * SECOND
 
 
 class ServiceReporter:
-    """Feed it the history in time order. All times are lab times."""
+    """Feed it the history in time order, and pass the lab's events to `zones`. All times are lab times."""
 
-    def __init__(self) -> None:
-        self.meter = OutageMeter()
+    def __init__(self, find_client: Callable[[int], int] = find_client_number) -> None:
+        self.zones = ZoneMeter(find_client)
+        self.meter = OutageMeter(self.zones.predict_latency_us)
         self._pending: dict[int, HistoryLine] = {}  # by process
         self._known_us: Micros = 0
         self._restarting_until_us: Micros = 0
@@ -46,6 +48,7 @@ class ServiceReporter:
         else:
             self._pending.pop(line.process, None)
         self.meter.feed(line)
+        self.zones.feed(line)
 
     def advance(self, known_us: Micros) -> None:
         """Record that the whole history up to `known_us` has been fed, so that a wait counts while it lasts."""
@@ -85,6 +88,7 @@ class ServiceReporter:
             likely_outages=likely_outages,
             is_down=service.is_down,
             is_final=self._is_finished,
+            zones=self.zones.measure(self._known_us),
         )
         return self._previous
 

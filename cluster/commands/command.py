@@ -14,6 +14,7 @@ import msgspec
 from cluster.commands.quantities import format_exact_duration
 from cluster.commands.roster import Pair, Roster, resolve
 from cluster.commands.targets import Targets, format_targets
+from cluster.commands.zones import NO_ZONES, Zones
 from cluster.core.types import Micros, NodeId, sorted_by_number
 
 
@@ -95,7 +96,7 @@ def duration_suffix(for_us: Micros) -> str:
     return f" for {format_exact_duration(for_us)}" if for_us else ""
 
 
-def check_resolvable(command: BaseCommand, nodes: Sequence[NodeId]) -> None:
+def check_resolvable(command: BaseCommand, nodes: Sequence[NodeId], zones: Zones = NO_ZONES) -> None:
     """Raise `UsageError` if a target matches none of `nodes`. To resolve roles, assume that the first node leads."""
     known = tuple(sorted_by_number(nodes))
-    command.resolved(Roster(nodes=known, voters=known, leader=known[0] if known else None))
+    command.resolved(Roster(nodes=known, voters=known, leader=known[0] if known else None, zones=zones))

@@ -13,10 +13,10 @@ import re
 from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
-from cluster.commands.settings import setting_sections, setting_values
+from cluster.commands.settings import find_setting, list_setting_names, setting_values
 from cluster.commands.targets import ROLES, without_port
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, find_parameter
-from cluster.commands.verb import ANY_DISK_MODE, ANY_FAULT_ID, ANY_NON_VOTER, ANY_TARGET, Verb
+from cluster.commands.verb import ANY_DISK_MODE, ANY_FAULT_ID, ANY_NON_VOTER, ANY_TARGET, ANY_ZONE, Verb
 from cluster.commands.verbs import VERBS, find_leading_verb
 from cluster.commands.words import IncompleteCommand
 from cluster.core.errors import UsageError
@@ -47,7 +47,11 @@ def complete(text: str, roster: Roster, dialect: Dialect = LAB) -> list[str]:
         return []
     if verb.verb == "get" and len(typed_words) == 1:
         return []  # keys cannot be completed
-    if verb.verb == "set":
+    if verb.verb in ("set", "get") and "at" in typed_words[2:]:
+        offers = _next_words((ANY_TARGET,), typed_words, roster, dialect)
+    elif verb.verb in ("put", "get") and typed_words[-1] == "from":
+        offers = list(dialect.zones.names)
+    elif verb.verb == "set":
         offers = _settings_or_values(typed_words)
     elif verb.verb == "action" and len(typed_words) == 1:
         offers = list(dialect.actions)
@@ -105,9 +109,12 @@ def _next_words(completions: tuple[str, ...], typed_words: list[str], roster: Ro
         if completion == ANY_TARGET:
             named = {atom for word in typed_words[1:] for atom in re.split(r"[,|>]", word)}
             endpoints = [name for name, _ in dialect.endpoints if without_port(name) not in (*roster.nodes, "clients")]
-            offers += [
-                atom for atom in (*ROLES, *(dialect.server_names or roster.nodes), *endpoints) if atom not in named
-            ]
+            targets = (*ROLES, *dialect.zones.names, *(dialect.server_names or roster.nodes), *endpoints)
+            offers += [atom for atom in targets if atom not in named]
+        elif completion == ANY_ZONE:
+            offers += dialect.zones.names
+        elif completion == "in" and not dialect.zones:
+            continue
         elif completion == ANY_NON_VOTER:
             offers += [
                 node
@@ -126,8 +133,11 @@ def _next_words(completions: tuple[str, ...], typed_words: list[str], roster: Ro
 def _settings_or_values(typed_words: list[str]) -> list[str]:
     """Return the candidates for the next word of `set`: setting names first, then the setting's values."""
     if len(typed_words) == 1:
-        return sorted(setting_sections())
-    return list(setting_values(typed_words[1])) if typed_words[1] in setting_sections() else []
+        return sorted(list_setting_names())
+    if len(typed_words) > 2:
+        return ["at"]
+    setting = find_setting(typed_words[1])
+    return [] if setting is None else list(setting_values(setting))
 
 
 def _parameters_or_values(typed_words: list[str]) -> list[str]:

@@ -3,6 +3,7 @@
 The command syntax is always the same, but the valid targets and settings differ. A `Dialect` lists them for one kind of
 lab:
 - `LAB` is for the built-in nodes. A target is a node, numbered from n1, or a role such as `leader`.
+- `zoned_dialect` is the same, but also accepts the names of the lab's zones.
 - `USER_NODE_LAB` is for node programs that the user supplies. It also accepts n0.
 - With `is_simulated`, the same programs run in virtual time, where they can also lose power.
 - `server_dialect` is for real servers, such as etcd, that the user declares in a server file. It also accepts the
@@ -20,12 +21,14 @@ import msgspec
 
 from cluster.commands.normalization import match_name, match_value
 from cluster.commands.settings import validate_setting
-from cluster.commands.targets import CLIENT, ROLES
+from cluster.commands.targets import CLIENT, ROLES, ZONE_NAME_PATTERN, ZONE_PREFIX, format_zone
 from cluster.commands.words import Word, invalid_word
+from cluster.commands.zones import NO_ZONES, Zones
 from cluster.core.types import NODE_ID_PATTERN, NODES_MAX, NodeId
 
 _NODE_RANGE = re.compile(r"n(0|[1-9][0-9]{0,2})-n?([1-9][0-9]{0,2})\Z")
 _NODE_NUMBER_VARIANT = re.compile(r"(?:n|node)?[ _-]?0*([1-9][0-9]{0,2})\Z")
+_STORED_ZONE = re.compile(rf"{ZONE_PREFIX}{ZONE_NAME_PATTERN}\Z")
 _EXAMPLE_NAMES_MAX = 4
 
 
@@ -68,6 +71,7 @@ class Dialect(msgspec.Struct, frozen=True):
     endpoints: tuple[tuple[str, tuple[str, ...]], ...] = ()
     is_simulated: bool = False
     actions: tuple[str, ...] = ()  # the names of a server file's actions
+    zones: Zones = NO_ZONES
 
     @property
     def is_servers(self) -> bool:
@@ -93,6 +97,10 @@ class Dialect(msgspec.Struct, frozen=True):
         """Parse one target, ignoring case, and expand a node range such as `n1-n3`. Return () if it is invalid."""
         name = text.lower()
         if self.target_pattern.match(name):
+            return (name,)
+        if name in self.zones.names:
+            return (format_zone(name),)
+        if _STORED_ZONE.match(name) and not (self.is_incident or self.has_user_nodes):
             return (name,)
         if nodes := dict(self.servers + self.endpoints).get(name):
             return nodes
@@ -130,6 +138,20 @@ USER_NODE_LAB = msgspec.structs.replace(
     target_noun_with_examples="a node (n0, n1 …) or a role (leader, followers, rest …)",
     has_user_nodes=True,
 )
+
+
+def zoned_dialect(zones: Zones) -> Dialect:
+    """Return the dialect of a built-in lab with these zones, which may be empty."""
+    if not zones:
+        return LAB
+    return msgspec.structs.replace(
+        LAB,
+        target_noun="a node, a zone or a role",
+        target_noun_in_list="a node, a zone, a role",
+        target_noun_with_examples=f"a node (n1, n2 …), a zone ({', '.join(zones.names)}) or a role (leader, rest …)",
+        suggested_targets=(*zones.names, *ROLES),
+        zones=zones,
+    )
 
 
 def server_dialect(

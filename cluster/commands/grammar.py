@@ -159,6 +159,8 @@ def _reject_missing_hyphen(first: Word, rest: list[Word]) -> None:
 def _suggest_verb(verb: str, dialect: Dialect) -> str:
     if verb in INCIDENT_VERBS_BY_NAME:
         return " (available only in an incident run)"
+    if verb == "zones" and not (dialect.is_incident or dialect.has_user_nodes):
+        return " (zones are set at the start: use --zones, or a script's line without a time)"
     if verb == "why" and not (dialect.is_incident or dialect.has_user_nodes):
         return (
             " (available only in the debugger: record with --record FILE --messages, then run 'faultline debug FILE')"

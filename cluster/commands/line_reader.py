@@ -5,12 +5,13 @@ A link is written as `n1 > n2`.
 A missing or surplus word raises `UsageError` with its column.
 """
 
+import re
 from collections.abc import Callable
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.dialect import Dialect
 from cluster.commands.quantities import ambiguous_readings, parse_duration, parse_number
-from cluster.commands.targets import CLIENT, Links, Targets, is_client_or_port
+from cluster.commands.targets import CLIENT, ZONE_NAME_PATTERN, Links, Targets, find_zone_name, is_client_or_port
 from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
@@ -102,6 +103,19 @@ def parse_target_list(line: Line, word: Word) -> Targets:
         atoms += [name for name in found if name not in atoms]
         column += len(piece) + 1
     return tuple(atoms)
+
+
+def parse_zone(line: Line, word: Word) -> str:
+    """Parse a word that names one zone, and return that name. A dialect without zones leaves it to the roster."""
+    name = find_zone_name(word.key) or word.key
+    if line.dialect.zones:
+        try:
+            line.dialect.zones.require(name)
+        except UsageError as error:
+            raise ParseError(word.column, str(error)) from error
+    if not re.fullmatch(ZONE_NAME_PATTERN, name):
+        raise invalid_word(word, "a zone, such as eu")
+    return name
 
 
 def starts_with_target(line: Line, word: Word) -> bool:

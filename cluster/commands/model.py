@@ -29,7 +29,8 @@ from cluster.commands.verbs.processes import (
 )
 from cluster.commands.verbs.repair import Heal, Reset, Undo
 from cluster.commands.verbs.scripting import Expect, Repeat
-from cluster.commands.verbs.settings import SetSetting, Tune
+from cluster.commands.verbs.settings import SetAtNodes, SetSetting, Tune
+from cluster.commands.verbs.zones import PlaceClients, SetRoundTrip
 from cluster.core.types import Micros
 
 # The default duration of a fault. It is long enough for a demo, and short enough that a forgotten fault ends.
@@ -78,6 +79,9 @@ Command = (
     | Workload
     | Rumour
     | SetSetting
+    | SetAtNodes
+    | SetRoundTrip
+    | PlaceClients
     | Tune
     | IncidentCommand
     | ScriptingCommand
@@ -132,6 +136,7 @@ __all__ = [
     "Messages",
     "Partition",
     "Pause",
+    "PlaceClients",
     "Power",
     "Put",
     "RandomLinkFault",
@@ -148,7 +153,9 @@ __all__ = [
     "RunTo",
     "ScriptingCommand",
     "SelectiveFault",
+    "SetAtNodes",
     "SetPace",
+    "SetRoundTrip",
     "SetSetting",
     "ShapedPartition",
     "Skew",

@@ -8,8 +8,9 @@ from collections.abc import Container, Iterable
 
 import msgspec
 
-from cluster.commands.targets import Targets, is_client_or_port, without_port
+from cluster.commands.targets import Targets, find_zone_name, is_client_or_port, without_port
 from cluster.commands.words import did_you_mean
+from cluster.commands.zones import NO_ZONES, Zones
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, node_number, sorted_by_number
 
@@ -39,6 +40,7 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
     draw: int = 0
     forgotten: tuple[NodeId, ...] = ()
     replicas: tuple[NodeId, ...] | None = None
+    zones: Zones = NO_ZONES
 
     @property
     def running(self) -> tuple[NodeId, ...]:
@@ -83,9 +85,22 @@ def resolve(targets: Targets, roster: Roster, named: Iterable[NodeId] = ()) -> t
     return tuple(found + rest)
 
 
+def resolve_one(target: str, roster: Roster) -> NodeId:
+    """Return the node that `target` names. For a zone, that is its first running voter, if it has one."""
+    nodes = resolve((target,), roster)
+    if find_zone_name(target):
+        return min(nodes, key=lambda node: (node not in roster.running, node not in roster.voters))
+    if len(nodes) > 1:
+        raise UsageError(f"expected one node, but '{target}' means {len(nodes)}")
+    return nodes[0]
+
+
 def _resolve_target(target: str, roster: Roster) -> tuple[NodeId, ...]:
     if is_client_or_port(target):  # the parser has checked that the lab has it
         return (target,)
+    if zone := find_zone_name(target):
+        nodes = tuple(node for node in roster.zones.nodes_in(zone) if node in roster.nodes)
+        return _require_nodes(nodes, f"every node in {zone} was forgotten")
     word, plus, offset = target.partition("+")
     if plus:
         return (_resolve_leader_offset(int(offset), roster),)
@@ -110,13 +125,17 @@ def _resolve_target(target: str, roster: Roster) -> tuple[NodeId, ...]:
             return tuple(node for node in roster.voters if node not in minority)
         case "all":
             return roster.nodes
+    return (_require_node(target, roster),)
+
+
+def _require_node(target: str, roster: Roster) -> NodeId:
     if target in roster.forgotten:
         raise UsageError(f"{target} was forgotten: run 'add {target}' to start it again")
     if target not in roster.nodes:
         raise UsageError(
             f"unknown node {target}{did_you_mean(target, roster.nodes)}: {_describe_existing_nodes(roster.nodes)}"
         )
-    return (target,)
+    return target
 
 
 def _describe_existing_nodes(nodes: tuple[NodeId, ...]) -> str:

@@ -27,6 +27,7 @@ from cluster.commands.model import Add, Command, Heal, Repeat, Replace, Reset
 from cluster.commands.normalization import normalize_characters
 from cluster.commands.quantities import ambiguous_readings, is_unit, parse_duration, parse_number
 from cluster.commands.words import LINE_CHARS_MAX, ParseError, incomplete_command, split
+from cluster.commands.zones import Zones
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.text.phrases import format_count
@@ -83,15 +84,20 @@ def parse_script(text: str, name: str = "script", nodes: Sequence[NodeId] = ()) 
     return [(line.at_us, line.command) for line in _parse_lines(text, name, nodes, LAB)]
 
 
-def _parse_lines(text: str, name: str, nodes: Sequence[NodeId], dialect: Dialect) -> list[ScriptLine]:
+def split_script(text: str, name: str) -> list[str]:
+    """Return a script's lines. Raise `UsageError` if there are too many."""
     # Count lines as editors do. `splitlines` would also split at form feeds and similar characters.
     text = text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n")
     lines = (text if "\n" in text else _UNICODE_LINE_ENDS.sub("\n", text)).removesuffix("\n").split("\n")
     if len(lines) > SCRIPT_LINES_MAX:
         raise UsageError(f"{name}: script too long: {len(lines)} lines (maximum {SCRIPT_LINES_MAX})")
+    return lines
+
+
+def _parse_lines(text: str, name: str, nodes: Sequence[NodeId], dialect: Dialect) -> list[ScriptLine]:
     parsed: list[ScriptLine] = []
     errors: list[str] = []
-    for number, line in enumerate(lines, 1):
+    for number, line in enumerate(split_script(text, name), 1):
         if not normalize_characters(without_comment(line)).strip():
             continue
         try:
@@ -101,7 +107,7 @@ def _parse_lines(text: str, name: str, nodes: Sequence[NodeId], dialect: Dialect
         except UsageError as error:
             errors.append(f"{name}:{number}:1: {error}")
     if nodes:
-        reasons = _find_unresolvable([line.command for line in parsed], nodes)
+        reasons = _find_unresolvable([line.command for line in parsed], nodes, dialect.zones)
         errors += [f"{name}:{line.number}:1: {reason}" for line, reason in zip(parsed, reasons, strict=True) if reason]
     reject_bad_lines(errors)
     return sorted(parsed, key=lambda line: line.at_us)
@@ -151,7 +157,7 @@ def repetition_times(steps: Sequence[tuple[Micros, Command]], until_us: Micros) 
     return times
 
 
-def _find_unresolvable(commands: Sequence[Command], nodes: Sequence[NodeId]) -> list[str]:
+def _find_unresolvable(commands: Sequence[Command], nodes: Sequence[NodeId], zones: Zones) -> list[str]:
     """Return one error message per command, which is "" if the command's targets can be resolved.
 
     A target may name one of `nodes`, or a node that one of `commands` adds.
@@ -160,7 +166,7 @@ def _find_unresolvable(commands: Sequence[Command], nodes: Sequence[NodeId]) -> 
     reasons = []
     for command in commands:
         try:
-            check_resolvable(command, known)
+            check_resolvable(command, known, zones)
             reasons.append("")
         except UsageError as error:
             reasons.append(str(error))

@@ -1,7 +1,8 @@
 """Parses and applies changes to the parameters of gossip and the failure detector, such as `threshold`.
 
-A user changes a parameter with the `tune` command, or with the `--set` option at startup. The change is applied to a
-`Policy`. A `Tuning` is a copy of just these parameters, for display and for recordings.
+A user changes a parameter with the `tune` command, or with the `--set` option at startup, which also takes every
+other setting. The change is applied to a `Policy`. A `Tuning` is a copy of just these parameters, for display and
+for recordings.
 
 Invariant: an unknown parameter or an invalid value is rejected, with the valid choices, before anything changes.
 """
@@ -12,14 +13,23 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.commands.quantities import format_exact_duration
-from cluster.commands.settings import DETECTOR_NAMES
+from cluster.commands.settings import (
+    DETECTOR_NAMES,
+    describe_unknown_setting,
+    find_setting,
+    list_setting_names,
+    validate_setting,
+    with_setting,
+)
 from cluster.commands.tunable_parameters import (
     _PARAMETERS,
     TUNABLE_PARAMETERS,
     ParameterValue,
+    find_parameter,
     quote_input,
     require_parameter,
 )
+from cluster.commands.words import ParseError, Word
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, Policy
 from cluster.core.types import NODES_MAX, SECOND, Micros
@@ -117,16 +127,24 @@ def parse_assignment(text: str) -> TuningChange:
     """Parse `NAME=VALUE`, as given to `--set`. Raise `UsageError` if the syntax, name or value is invalid."""
     name, equals, value = text.partition("=")
     if not equals:
-        raise UsageError(
-            f"expected FIELD=VALUE, such as threshold=12, not {quote_input(text)}; "
-            f"fields: {', '.join(TUNABLE_PARAMETERS)}"
-        )
-    return parse_change(name.strip(), value.strip())
+        raise UsageError(f"expected NAME=VALUE, such as threshold=12 or election-timeout=1s, not {quote_input(text)}")
+    name = name.strip()
+    if find_parameter(name) is not None:
+        return parse_change(name, value.strip())
+    if find_setting(name) is None:
+        raise UsageError(describe_unknown_setting(name, list_setting_names()))
+    try:
+        return validate_setting(Word(name, 1), Word(value.strip(), 1))
+    except ParseError as error:
+        raise UsageError(f"{name}: {error.problem}") from error
 
 
 def with_tuning(policy: Policy, changes: Iterable[TuningChange]) -> Policy:
     """Return a copy of `policy` with the changes applied in order. Raise `UsageError` for an invalid change."""
     for name, text in changes:
+        if find_parameter(name) is None and (setting := find_setting(name)) is not None:
+            policy = with_setting(policy, setting, text)
+            continue
         parameter = require_parameter(name)
         value = parameter.parse(text)
         if parameter.name == "interval":

@@ -28,6 +28,7 @@ DANGER_DATA_LOSS = "data"  # data on disk can be lost
 # The placeholders in `Verb.words`.
 ANY_TARGET = "T"  # nodes, and roles such as `leader`
 ANY_NON_VOTER = "N"  # nodes that are not Raft voters, and the name that the next new node would get
+ANY_ZONE = "ZONE"
 ANY_FAULT_ID = "ID"
 ANY_DISK_MODE = "MODE"
 

@@ -64,9 +64,8 @@ def sample_environment(setup: Setup) -> SimEnvironment:
         )
     if isinstance(setup, StagedSetup):
         return msgspec.structs.replace(sampled, jitter_us=0, steady_disks=True, clients=0)
-    return msgspec.structs.replace(
-        sampled, clients=setup.clients or sampled.clients, think_us=setup.think_us or sampled.think_us
-    )
+    clients = setup.clients or max(sampled.clients, len(setup.zones.clients_in))
+    return msgspec.structs.replace(sampled, clients=clients, think_us=setup.think_us or sampled.think_us)
 
 
 def _are_clocks_unfaulted(setup: Setup) -> bool:

@@ -6,12 +6,15 @@ For example, `Setup(seed=7, fault_kinds=("crash",))` simulates five nodes under 
 import msgspec
 
 from cluster.commands.dialect import LabKind
-from cluster.commands.settings import check_bug_names
+from cluster.commands.settings import check_bug_names, is_gossip_setting
+from cluster.commands.tunable_parameters import find_parameter
 from cluster.commands.tuning import Tuning, TuningChange, check_interval_fits_timeout, with_tuning
 from cluster.commands.verbs import display_command, list_random_kinds
 from cluster.commands.words import did_you_mean
+from cluster.commands.zone_options import check_zones
+from cluster.commands.zones import NO_ZONES, Zones
 from cluster.core.errors import UsageError
-from cluster.core.policy import DetectPolicy, GossipPolicy, Policy
+from cluster.core.policy import Policy
 from cluster.core.types import NODES_MAX, Micros, NodeId
 from cluster.sim.reenactment_plan import Reenactment, check_plan
 
@@ -31,7 +34,6 @@ SCRIPT_REVISION = 3
 # `rumour` or `tune` command gossip as often as a live lab does.
 GOSSIP_REVISION = 2
 _ELECTION_US_MIN: Micros = 3  # the heartbeat interval is a third of this, and must be positive
-_GOSSIP_SETTINGS = frozenset((*GossipPolicy.__struct_fields__, *DetectPolicy.__struct_fields__))
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
@@ -52,7 +54,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
         think_us: A client's typical pause between operations, or 0 to derive it from the seed.
         uniform_environment: Use a fast, uniform network and fast disks instead of random ones.
         election_us: The range of the election timeout, or None for the range in the Raft paper.
-        tuning: Initial gossip and failure detector settings, from `--set`.
+        tuning: The initial settings, from `--set`.
         gossip_checks: Test gossip too: every node keeps setting and deleting its own gossip keys, and all nodes must
             agree on those keys at the end.
         keep_going: Continue after a violation or a missed expectation, unless a node cannot continue.
@@ -77,6 +79,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     gossip_revision: int = GOSSIP_REVISION
     keep_going: bool = False
     reenactment: Reenactment | None = None
+    zones: Zones = NO_ZONES
 
     @property
     def members(self) -> tuple[NodeId, ...]:
@@ -135,6 +138,9 @@ def check_setup(setup: Setup) -> None:
             )
     if setup.reenactment is not None:
         check_plan(setup.reenactment, setup.nodes, len(setup.script))
+    check_zones(setup.zones)
+    if setup.zones and setup.reenactment is None and setup.zones.nodes != setup.members:
+        raise UsageError(f"the zones must hold exactly the nodes n1 to n{setup.nodes}")
     check_bug_names(setup.injected_bugs)
     check_interval_fits_timeout(Tuning.from_policy(Policy()), Tuning.from_policy(with_tuning(Policy(), setup.tuning)))
 
@@ -142,4 +148,9 @@ def check_setup(setup: Setup) -> None:
 def runs_gossip_checks(setup: Setup) -> bool:
     """Return whether the run tests gossip: `Setup.gossip_checks` is set, or an injected bug requires the test."""
     # Bugs in gossip and in the failure detector require it.
-    return setup.gossip_checks or not _GOSSIP_SETTINGS.isdisjoint(setup.injected_bugs)
+    return setup.gossip_checks or any(map(is_gossip_setting, setup.injected_bugs))
+
+
+def sets_gossip(setup: Setup) -> bool:
+    """Return whether `--set` changes a setting of gossip or of the failure detector."""
+    return any(find_parameter(name) is not None or is_gossip_setting(name) for name, _ in setup.tuning)

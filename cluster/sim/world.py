@@ -11,11 +11,15 @@ from typing import Any
 from zlib import crc32
 
 from cluster.check.violation import Violation
+from cluster.commands.places import Places
 from cluster.commands.roster import Roster
 from cluster.commands.tuning import Tuning
+from cluster.commands.zones import Zones
 from cluster.core.errors import CorruptLog, InvariantViolation
 from cluster.core.types import MS, SECOND, Micros, NodeId, Role
+from cluster.faults.client_links import ClientRoute, find_client_routes
 from cluster.faults.fault_table import FaultTable
+from cluster.scripts.stale_reads import AckedPuts
 from cluster.sim.checking.gossip_checker import GossipChecker
 from cluster.sim.checking.run_checker import RunChecker, RunListener, ViolationFound, combine_listeners
 from cluster.sim.environment import SimEnvironment, sample_environment
@@ -44,6 +48,7 @@ from cluster.telemetry.events import (
     FaultBegan,
     FaultEnded,
     LabOpened,
+    PlacesChanged,
     ProcessChanged,
 )
 
@@ -72,6 +77,10 @@ class World:
         self.turn_recorder = turn_recorder
         environment = sample_environment(setup)
         self.policy = build_policy(setup, environment)
+        self.places = Places(setup.zones)
+        self.request_allowance_us = setup.zones.request_allowance_us
+        self._client_routes: dict[str, dict[NodeId, ClientRoute]] = {}  # by zone, built on demand
+        self.acked_puts = AckedPuts()
         plan = setup.reenactment
         self.is_steered = plan is not None
         self.now: Micros = 0 if plan is None else plan.start_us
@@ -105,7 +114,8 @@ class World:
         ]
         self.clients = [self._create_client(number, environment) for number in range(1, environment.clients + 1)]
         if self.script_run is not None and self.script_run.expects_writes:
-            self.clients.append(SteadyWriter(self, len(self.clients) + 1))
+            for _ in self.zones.clients_in or ("",):  # one zone may be cut off while the others write
+                self.clients.append(SteadyWriter(self, len(self.clients) + 1))
         self.housekeeper = Housekeeper(self)
         self.user_keys: set[str] = set()  # the keys that a script or the debugger has tried to write
         self.earliest_recovery_us: Micros = 0  # an override can prolong the run until this time
@@ -182,6 +192,8 @@ class World:
                 tuning=Tuning.from_policy(self.policy),
             )
         )
+        if self.zones:
+            self.checker.check_event(PlacesChanged(0, self.places, "start"))
         for node in self.nodes:
             self.hosts[node].start()
         for client in self.clients:
@@ -205,6 +217,22 @@ class World:
             self._workload_interval_us = len(self.clients) * SECOND // rate
         for client in self.clients:
             client.set_workload(on=rate != 0, interval_us=self._workload_interval_us)
+
+    def set_places(self, places: Places) -> None:
+        """Apply new distances to the links and the clients. `Tuner` applies the nodes' settings."""
+        has_moved = places.zones != self.zones
+        self.places = places
+        if not has_moved:
+            return
+        self.request_allowance_us = places.zones.request_allowance_us
+        self.forget_client_routes()
+        for link in self.links:
+            link.update_distance()
+        for client in (*self.clients, self.housekeeper):
+            client.zone = places.zones.zone_of_client(client.number)
+
+    def forget_client_routes(self) -> None:
+        self._client_routes.clear()
 
     def end_steering(self) -> None:
         """Leave the rest of a re-enactment to chance."""
@@ -235,6 +263,15 @@ class World:
         """The nodes that have not been forgotten."""
         return tuple([node for node in self.hosts if node not in self.forgotten])
 
+    @property
+    def zones(self) -> Zones:
+        return self.places.zones
+
+    def find_client_route(self, zone: str, node: NodeId) -> ClientRoute:
+        if zone not in self._client_routes:
+            self._client_routes[zone] = find_client_routes(zone, self.zones, self.active_faults.plan(), self.nodes)
+        return self._client_routes[zone].get(node, ClientRoute())
+
     def roster(self) -> Roster:
         """Return the current node states, against which targets such as `leader` are resolved."""
         nodes = self.nodes
@@ -248,6 +285,7 @@ class World:
             leader=self.leader(),
             # Seeded by the time, so that `any` varies between faults but is the same in a replay.
             draw=crc32(str(self.now).encode()),
+            zones=self.zones,
         )
 
     def leader(self) -> NodeId | None:

@@ -57,6 +57,7 @@ from cluster.telemetry.event_types.supervisor_events import LabOpened as LabOpen
 from cluster.telemetry.event_types.supervisor_events import NodeAdded as NodeAdded
 from cluster.telemetry.event_types.supervisor_events import NodeForgotten as NodeForgotten
 from cluster.telemetry.event_types.supervisor_events import OpsCounted as OpsCounted
+from cluster.telemetry.event_types.supervisor_events import PlacesChanged as PlacesChanged
 from cluster.telemetry.event_types.supervisor_events import ProcessChanged as ProcessChanged
 from cluster.telemetry.event_types.supervisor_events import SupervisorEvent as SupervisorEvent
 from cluster.telemetry.event_types.supervisor_events import SupervisorTick as SupervisorTick

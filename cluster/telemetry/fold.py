@@ -324,6 +324,18 @@ def _undoable_tunings_after(view: ClusterView, event: events.TuningChanged) -> t
     return ()
 
 
+def _on_places_changed(view: ClusterView, event: events.PlacesChanged) -> ClusterView:
+    undoable = list(view.undoable_places)
+    own = [each for each in undoable if each.by == event.by]
+    if event.cause == "command":
+        undoable.append(event)
+    elif event.cause == "undo" and own:
+        undoable.remove(own[-1])
+    elif event.cause == "reset":
+        undoable.clear()
+    return replace(view, places=event.places, undoable_places=tuple(undoable[-UNDOABLE_TUNINGS_MAX:]))
+
+
 def _on_rumour_learned(view: ClusterView, event: events.RumourLearned) -> ClusterView:
     if not rumours.is_new_rumour(view, event):
         return rumours.with_receipt(view, event)
@@ -489,6 +501,7 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     events.SuspicionChanged: _on_suspicion_changed,
     events.OpinionsReported: _on_opinions_reported,
     events.TuningChanged: _on_tuning_changed,
+    events.PlacesChanged: _on_places_changed,
     events.RumourLearned: _on_rumour_learned,
     events.ClockGap: _on_clock_gap,
     events.TelemetryLost: _on_telemetry_lost,

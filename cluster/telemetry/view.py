@@ -14,8 +14,10 @@ from functools import lru_cache
 
 import msgspec
 
-from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect
+from cluster.commands.dialect import USER_NODE_LAB, Dialect, zoned_dialect
+from cluster.commands.places import NO_PLACES, Places
 from cluster.commands.tuning import Tuning
+from cluster.commands.zones import Zones
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
@@ -32,6 +34,7 @@ from cluster.telemetry.events import (
     Opinion,
     OpsCounted,
     PeerState,
+    PlacesChanged,
     RumourLearned,
     TermRun,
     TuningChanged,
@@ -393,6 +396,12 @@ class ClusterView(msgspec.Struct, frozen=True):
     older_faults: tuple[PastFault, ...] = ()  # those before `past_faults`, which only the Faults screen needs
     suspicion_history: SuspicionHistory = SuspicionHistory()
     clock_changes: tuple[ClockChange, ...] = ()
+    places: Places = NO_PLACES
+    undoable_places: tuple[PlacesChanged, ...] = ()  # the commands that changed `places`, and are not reverted
+
+    @property
+    def zones(self) -> Zones:
+        return self.places.zones
 
     @property
     def has_user_nodes(self) -> bool:
@@ -422,7 +431,7 @@ class ClusterView(msgspec.Struct, frozen=True):
         """The commands and targets that this kind of lab accepts, for the command parser."""
         if self.servers:
             return _build_server_dialect(self.servers)
-        return USER_NODE_LAB if self.has_user_nodes else LAB
+        return USER_NODE_LAB if self.has_user_nodes else zoned_dialect(self.zones)
 
     @property
     def tuning(self) -> Tuning | None:

@@ -11,7 +11,6 @@ from cluster.check.workloads.consistency import parse_consistency
 from cluster.commands.script import ScriptLine
 from cluster.core.types import NODES_MAX, SECOND, NodeId
 from cluster.sim.repros.shrink import RUNS_MAX
-from cluster.sim.scripting.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.sweep.options import build_template
 from cluster.sim.sweep.report import SweepReport, build_report
 from cluster.sim.sweep.repro_files import write_repros
@@ -89,19 +88,18 @@ def simulate(first: int, last: int, options: Mapping[str, object]) -> Simulation
 def _simulate_built_in(first: int, last: int, options: _Options) -> SimulationReport:
     program_options = ("workload", "consistency", "rate", "duration", "ordered", "watch", "invariants", "runtime")
     reject_options(options, "the built-in cluster", *program_options, "params")
-    template = build_template(
-        nodes=options.node_count,
+    template, lines = build_template(
+        nodes=options.nodes,
         steps=options.steps,
         faults=options.fault_list,
         bugs=as_names(options.bugs),
         calm=options.calm,
         tuning=parse_tuning(options.tuning),
         gossip_checks=options.gossip,
-        has_script=options.script is not None,
+        script=None if options.script is None else ("script", options.script),
     )
-    lines = [] if options.script is None else parse_simulated_script(options.script, "script", template.members)
     totals = sweep(
-        replace(template, script=encode_script(lines)),
+        template,
         first,
         last,
         stop_after=options.stop_after,

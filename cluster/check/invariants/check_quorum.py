@@ -5,14 +5,17 @@ Otherwise a partitioned leader stays leader indefinitely, and its clients wait f
 
 from collections.abc import Mapping
 
+from cluster.check.invariants.exemptions import list_nodes_without
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import LabOpened, NodeState
+from cluster.telemetry.events import LabOpened, NodeState, PlacesChanged
 
 # The deadline for stepping down, as a multiple of the minimum election timeout. In every timing profile (`--profile`),
 # the deadline equals twice the maximum election timeout.
 STEP_DOWN_TIMEOUTS = 4
+# A node whose own timers are longer gets half as much again as they need. In no profile does that exceed the above.
+_OWN_TIMERS_PERCENT = 150
 
 
 class CheckQuorum(Monitor):
@@ -27,19 +30,24 @@ class CheckQuorum(Monitor):
         self._limit_us: Micros = 0  # 0 until `LabOpened`
         # Each leader's first overdue report. One is not enough: a paused process sends one before it checks its timers.
         self._overdue: dict[NodeId, NodeState] = {}
+        self._exempt: set[NodeId] = set()
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {LabOpened: self._on_lab_opened, NodeState: self._on_node_state}
+        return {LabOpened: self._on_lab_opened, NodeState: self._on_node_state, PlacesChanged: self._on_places_changed}
+
+    def _on_places_changed(self, event: PlacesChanged) -> None:
+        self._exempt |= list_nodes_without("check_quorum", event)
 
     def _on_lab_opened(self, event: LabOpened) -> None:
         self._limit_us = STEP_DOWN_TIMEOUTS * event.election_min_us
 
     def _on_node_state(self, event: NodeState) -> Violation | None:
-        if not self._limit_us:
+        if not self._limit_us or event.node in self._exempt:
             return None
+        limit_us = max(self._limit_us, event.step_down_us * _OWN_TIMERS_PERCENT // 100)
         self.checked += 1
         first = self._overdue.get(event.node)
-        if event.quorum_age_us < self._limit_us:
+        if event.quorum_age_us < limit_us:
             self._overdue.pop(event.node, None)
             return None
         if (
@@ -50,7 +58,7 @@ class CheckQuorum(Monitor):
             self._overdue[event.node] = event
             forget_oldest(self._overdue, NODES_KEPT_MAX)
             return None
-        if event.at_us - first.at_us < self._limit_us // STEP_DOWN_TIMEOUTS:
+        if event.at_us - first.at_us < limit_us // STEP_DOWN_TIMEOUTS:
             return None
         return self._violated(
             event.at_us,

@@ -11,6 +11,7 @@ still lacks a majority.
 from collections import deque
 from collections.abc import Mapping
 
+from cluster.check.invariants.exemptions import list_nodes_without
 from cluster.check.invariants.monitor import TERMS_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
 from cluster.core.raft.roles import RoleEvent
@@ -19,6 +20,7 @@ from cluster.telemetry.events import (
     LabOpened,
     MembershipReported,
     NodeState,
+    PlacesChanged,
     ProcessChanged,
     RoleReported,
     VoteReported,
@@ -43,6 +45,7 @@ class PreVoteQuorum(Monitor):
         self._reported_up_to: dict[NodeId, Micros] = {}  # all of the node's reports up to this time have arrived
         self._process_ended_at: dict[NodeId, Micros] = {}  # time of the node's last exit
         self._down: set[NodeId] = set()
+        self._exempt: set[NodeId] = set()
 
     def handlers(self) -> Mapping[type, Handler]:
         return {
@@ -52,7 +55,11 @@ class PreVoteQuorum(Monitor):
             RoleReported: self._on_role_reported,
             NodeState: self._on_node_state,
             ProcessChanged: self._on_process_changed,
+            PlacesChanged: self._on_places_changed,
         }
+
+    def _on_places_changed(self, event: PlacesChanged) -> None:
+        self._exempt |= list_nodes_without("pre_vote", event)
 
     def _on_lab_opened(self, event: LabOpened) -> None:
         self._quorum = event.quorum
@@ -73,7 +80,7 @@ class PreVoteQuorum(Monitor):
     def _on_role_reported(self, event: RoleReported) -> None:
         # A leadership transfer skips the pre-vote (dissertation §3.10).
         is_transfer = event.cause is not None and event.cause.code is RoleEvent.LEADERSHIP_TRANSFER
-        if event.role == Role.CANDIDATE and self._quorum and not is_transfer:
+        if event.role == Role.CANDIDATE and self._quorum and not is_transfer and event.node not in self._exempt:
             self._unchecked_elections.append(event)
 
     def _on_process_changed(self, event: ProcessChanged) -> None:

@@ -23,7 +23,7 @@ from cluster.core.gossip.status import DetectorSettings
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.event_types.gossip_invariants import SILENT_SUSPECTED
 from cluster.telemetry.event_types.violations import ViolationDetail
-from cluster.telemetry.events import ClockGap, TelemetryLost, TuningChanged
+from cluster.telemetry.events import ClockGap, PlacesChanged, TelemetryLost, TuningChanged
 
 # Gossip rounds are normally at least one gossip interval apart. This many rounds are subtracted from a silence, because
 # each of the following can come sooner:
@@ -83,7 +83,12 @@ class SilentNodesSuspected(Monitor):
         self._observers: dict[NodeId, _Observer] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {GossipSample: self._on_sample, ClockGap: self._on_pause, TuningChanged: self._on_tuning}
+        return {
+            GossipSample: self._on_sample,
+            ClockGap: self._on_pause,
+            TuningChanged: self._on_tuning,
+            PlacesChanged: self._on_tuning,
+        }
 
     def on_telemetry_lost(self, lost: TelemetryLost) -> None:
         """Restart the count, because the lost events may have reported a pause of the observer's process."""
@@ -120,7 +125,7 @@ class SilentNodesSuspected(Monitor):
         if event.node in self._observers:
             self._observers[event.node].silent_since.clear()
 
-    def _on_tuning(self, _: TuningChanged) -> None:
+    def _on_tuning(self, _: TuningChanged | PlacesChanged) -> None:
         # Samples alone would miss a change that is undone before the next sample.
         for observer in self._observers.values():
             observer.silent_since.clear()

@@ -9,11 +9,14 @@ that all commands share, such as `canonical`, which formats a command as text ag
 Invariant: the example in each verb's help is a valid command.
 """
 
+import re
 from collections.abc import Callable
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.dialect import LabKind
 from cluster.commands.normalization import normalize_characters
+from cluster.commands.settings import display_setting
+from cluster.commands.targets import ZONE_PREFIX
 from cluster.commands.verb import FaultDisplay, Verb
 from cluster.commands.verbs import (
     data,
@@ -29,6 +32,7 @@ from cluster.commands.verbs import (
     repair,
     scripting,
     settings,
+    zones,
 )
 
 # In help order.
@@ -44,6 +48,7 @@ _KNOWN_VERBS: tuple[Verb, ...] = (
     *membership.VERBS,
     *data.VERBS,
     *settings.VERBS,
+    *zones.VERBS,
     *scripting.VERBS,
 )
 # The verbs of a lab of built-in nodes.
@@ -61,6 +66,8 @@ _BUILT_IN_ORDER = "crash cut pause slow loss dup reorder throttle disk skew drif
 _USER_NODE_ORDER = "partition latency loss pause dup reorder crash power skew drift disk"
 # Words that can precede a verb, each followed by one argument: `at 3`, `before 700`, `every 5s for 1min`.
 _TIMING_WORDS = ("at", "before", "every", "for")
+_ZONE_PREFIXES = re.compile(rf"(?<![^\s,]){ZONE_PREFIX}")
+_ZONE_PREFIX_AT_END = re.compile(rf"(?<= from ){ZONE_PREFIX}(?=\S+\Z)")
 
 
 def faults_of(lab: LabKind) -> list[FaultDisplay]:
@@ -102,12 +109,24 @@ def display_command(text: str) -> str:
     """Replace a command's stored name with its displayed spelling: `cut n1 | n2` -> `partition n1 | n2`.
 
     `text` may also be a verb alone, or have a timing prefix such as `at 3`. The result parses to the same command. Text
-    that is not a command is returned unchanged.
+    that is not a command is returned unchanged. Zones and settings get their displayed names too.
     """
     words = text.split(" ")
     position = 0
     while position < len(words) and words[position] in _TIMING_WORDS:
         position += 2
-    if position < len(words) and words[position] in BY_STORED_NAME:
-        words[position] = BY_STORED_NAME[words[position]].name
-    return " ".join(words)
+    if position >= len(words) or words[position] not in BY_STORED_NAME:
+        return text
+    verb = words[position]
+    words[position] = BY_STORED_NAME[verb].name
+    if verb == "set" and position + 1 < len(words):
+        words[position + 1] = display_setting(words[position + 1])
+    shown = " ".join(words)
+    if verb == "rumour":
+        return shown
+    if verb == "put":  # its value is the user's text
+        return _ZONE_PREFIX_AT_END.sub("", shown)
+    if verb == "get":  # and so is its key
+        head = " ".join(words[: position + 2])
+        return head + _ZONE_PREFIXES.sub("", shown[len(head) :])
+    return _ZONE_PREFIXES.sub("", shown)

@@ -1,8 +1,15 @@
 """Client commands: `put` and `get` write and read one key, and `workload` sets the rate of the background load."""
 
+from typing import Self
+
+from msgspec.structs import replace
+
 from cluster.commands.command import BaseCommand
-from cluster.commands.line_reader import Line
+from cluster.commands.dialect import LabKind
+from cluster.commands.line_reader import Line, parse_target_list, parse_zone
 from cluster.commands.quantities import parse_ops_rate
+from cluster.commands.roster import Roster, resolve_one
+from cluster.commands.targets import ZONE_PREFIX, format_zone
 from cluster.commands.verb import BUILT_IN_ONLY, DANGER_NONE, EVERY_LAB, Verb
 from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
@@ -15,17 +22,41 @@ _OPS_PER_S_MAX = 100_000
 class Put(BaseCommand, frozen=True):
     key: str
     value: str
+    zone: str = ""  # of the client; "" for the first zone with clients
 
     def canonical(self) -> str:
-        return f"put {self.key} {self.value}"
+        return f"put {self.key} {self.value}{_format_origin(self.zone)}"
+
+    def resolved(self, roster: Roster) -> Self:
+        if self.zone:
+            roster.zones.require(self.zone)
+        return self
 
 
 class Get(BaseCommand, frozen=True):
+    """Reads a key. With `node`, the client asks only that node, and is in its zone unless `zone` says otherwise."""
+
     key: str
     mode: str = "linearizable"  # "linearizable", "lease" or "serializable" (see `cluster.core.kv.ops.Get`)
+    node: str = ""
+    zone: str = ""
 
     def canonical(self) -> str:
-        return f"get {self.key}" + ("" if self.mode == "linearizable" else f" {self.mode}")
+        text = f"get {self.key}"
+        if self.mode != "linearizable":
+            text += f" {self.mode}"
+        if self.node:
+            text += f" at {self.node}"
+        return text + _format_origin(self.zone)
+
+    def resolved(self, roster: Roster) -> Self:
+        if self.zone:
+            roster.zones.require(self.zone)
+        return replace(self, node=resolve_one(self.node, roster)) if self.node else self
+
+
+def _format_origin(zone: str) -> str:
+    return f" from {format_zone(zone)}" if zone else ""
 
 
 class Workload(BaseCommand, frozen=True):
@@ -45,11 +76,22 @@ class Workload(BaseCommand, frozen=True):
 def _parse_put(line: Line) -> Put:
     key = _take_key(line)
     value = line.remainder()
+    zone = ""
+    if _ends_with_origin(line):
+        zone = parse_zone(line, line.words[-1])
+        value = line.text[line.words[0].column - 1 : line.words[-2].column - 1].strip()
     if not value:
         raise incomplete_command(line.text, "a value")
     if len(value.encode()) > VALUE_BYTES_MAX:
         raise UsageError(f"value too long (maximum {VALUE_BYTES_MAX} bytes)")
-    return Put(key, value)
+    return Put(key, value, zone)
+
+
+def _ends_with_origin(line: Line) -> bool:
+    """Return whether a `put` ends with `from ZONE`. In a lab without zones, such words are part of the value."""
+    if len(line.words) < 2 or line.words[-2].key != "from" or line.dialect.has_user_nodes:
+        return False
+    return bool(line.dialect.zones) or line.words[-1].key.startswith(ZONE_PREFIX)
 
 
 def _take_key(line: Line) -> str:
@@ -61,12 +103,32 @@ def _take_key(line: Line) -> str:
 
 def _parse_get(line: Line) -> Get:
     key = _take_key(line)
-    if not line.words:
-        return Get(key)
-    word = line.take("a mode")
-    if word.key not in READ_MODES:
-        raise invalid_word(word, "'linearizable', 'lease' or 'serializable'", READ_MODES)
-    return line.end_with(Get(key, word.key))
+    given: dict[str, str] = {}
+    while line.words:
+        word = line.words[0]
+        field = {"at": "node", "from": "zone"}.get(word.key, "mode")
+        if field in given:
+            break
+        line.words.pop(0)
+        if field == "mode" and word.key not in READ_MODES:
+            raise invalid_word(word, "'linearizable', 'lease' or 'serializable'", READ_MODES)
+        if field != "mode" and line.dialect.has_user_nodes:
+            raise ParseError(word.column, f"'get … {word.key}' is supported only {LabKind.BUILT_IN.value}")
+        if field == "node":
+            given[field] = _take_one_target(line)
+        elif field == "zone":
+            given[field] = parse_zone(line, line.take("a zone"))
+        else:
+            given[field] = word.key
+    return line.end_with(Get(key, **given))
+
+
+def _take_one_target(line: Line) -> str:
+    word = line.take("a node")
+    targets = parse_target_list(line, word)
+    if len(targets) > 1:
+        raise invalid_word(word, "one node")
+    return targets[0]
 
 
 def _parse_workload(line: Line) -> Workload:
@@ -88,7 +150,7 @@ VERBS = (
         verb="put",
         aliases=("write",),
         read=_parse_put,
-        usage="put K V",
+        usage="put K V [from ZONE]",
         group="data",
         danger=DANGER_NONE,
         help="Write a key through a client.",
@@ -99,11 +161,11 @@ VERBS = (
         verb="get",
         aliases=("read",),
         read=_parse_get,
-        usage="get K [linearizable|lease|serializable]",
+        usage="get K [linearizable|lease|serializable] [at T] [from ZONE]",
         group="data",
         danger=DANGER_NONE,
         words=READ_MODES,
-        help="Read a key through a client.",
+        help="Read a key through a client. With 'at', ask only that node.",
         example="get color",
         labs=EVERY_LAB,
     ),

@@ -10,10 +10,10 @@ from typing import Self
 import msgspec
 
 from cluster.commands.command import BaseCommand, NodeCommand
-from cluster.commands.line_reader import Line, parse_target_list, take_targets
-from cluster.commands.roster import Roster, resolve
-from cluster.commands.targets import Targets, format_targets
-from cluster.commands.verb import ANY_NON_VOTER, ANY_TARGET, BUILT_IN_ONLY, DANGER_NONE, Verb
+from cluster.commands.line_reader import Line, parse_target_list, parse_zone, take_targets
+from cluster.commands.roster import Roster, resolve, resolve_one
+from cluster.commands.targets import Targets, find_zone_name, format_targets, format_zone
+from cluster.commands.verb import ANY_NON_VOTER, ANY_TARGET, ANY_ZONE, BUILT_IN_ONLY, DANGER_NONE, Verb
 from cluster.commands.words import Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, is_node_id
@@ -27,10 +27,17 @@ _MISPLACED_ORIGIN = re.compile(rf"(?:(?:(?P<text>.*)\s+)?(?:from|at|on)\s+)?(?P<
 
 
 class Transfer(NodeCommand, frozen=True):
-    """Transfers leadership to the node that `targets` names."""
+    """Transfers leadership to the node that `targets` names, or to a voter in that zone."""
 
     def canonical(self) -> str:
         return f"transfer {self.targets_text}"
+
+    def resolved(self, roster: Roster) -> Self:
+        nodes = resolve(self.targets, roster)
+        if len(self.targets) == 1 and find_zone_name(self.targets[0]):
+            is_leader_there = roster.leader is not None and roster.leader in nodes
+            nodes = resolve(("leader",), roster) if is_leader_there else (resolve_one(self.targets[0], roster),)
+        return msgspec.structs.replace(self, targets=nodes)
 
 
 class Timeout(NodeCommand, frozen=True):
@@ -48,9 +55,18 @@ class Add(BaseCommand, frozen=True):
 
     nodes: Targets
     learner: bool = False
+    zone: str = ""
 
     def canonical(self) -> str:
-        return f"add {format_targets(self.nodes)}" + (" learner" if self.learner else "")
+        text = f"add {format_targets(self.nodes)}"
+        if self.learner:
+            text += " learner"
+        return f"{text} in {format_zone(self.zone)}" if self.zone else text
+
+    def resolved(self, roster: Roster) -> Self:
+        if self.zone:
+            roster.zones.require(self.zone)
+        return self
 
 
 class Remove(NodeCommand, frozen=True):
@@ -116,12 +132,22 @@ def _parse_timeout(line: Line) -> Timeout:
 
 def _parse_add(line: Line) -> Add:
     nodes: list[str] = []
-    while line.words and not (nodes and line.words[0].key == "learner"):
+    while line.words and not (nodes and line.words[0].key in ("learner", "in")):
         nodes += [node for node in _take_node_ids(line) if node not in nodes]
     if not nodes:
         raise incomplete_command(line.text, "a node such as n6")
-    learner = bool(line.words) and line.words.pop(0).key == "learner"
-    return line.end_with(Add(tuple(nodes), learner))
+    learner = False
+    zone = ""
+    while line.words:
+        if line.words[0].key == "learner" and not learner:
+            learner = True
+            line.words.pop(0)
+        elif line.words[0].key == "in" and not zone:
+            line.words.pop(0)
+            zone = parse_zone(line, line.take("a zone"))
+        else:
+            break
+    return line.end_with(Add(tuple(nodes), learner, zone))
 
 
 def _take_node_ids(line: Line) -> list[str]:
@@ -190,9 +216,9 @@ VERBS = (
     Verb(
         verb="add",
         read=_parse_add,
-        usage="add N [learner]",
+        usage="add N [learner] [in ZONE]",
         group="protocol",
-        words=(ANY_NON_VOTER, "learner"),
+        words=(ANY_NON_VOTER, "learner", "in", ANY_ZONE),
         help="Add N as a voter (once it has caught up) or as a learner. Starts N if it is new.",
         undo="remove the node",
         example="add n6",

@@ -12,7 +12,7 @@ from cluster.commands.line_reader import (
     take_targets,
 )
 from cluster.commands.roster import Pair, Roster, resolve
-from cluster.commands.targets import CLIENT, Selection, Targets, format_targets
+from cluster.commands.targets import CLIENT, Selection, Targets, find_zone_name, format_targets
 from cluster.commands.verb import ANY_TARGET, EVERY_LAB, Choice, FaultDisplay, Verb
 from cluster.commands.verbs.links import (
     SELECTION_WORDS,
@@ -136,6 +136,20 @@ class Isolate(NodeCommand, frozen=True, kw_only=True):
 
     def canonical(self) -> str:
         return f"isolate {self.targets_text}{duration_suffix(self.for_us)}"
+
+    def resolved(self, roster: Roster) -> Isolate | Partition:  # type: ignore[override]
+        """Return a `Partition` if a target is a zone, because the nodes of a zone still reach each other."""
+        nodes = resolve(self.targets, roster)
+        sides = [resolve((target,), roster) for target in self.targets if find_zone_name(target)]
+        if not sides:
+            return msgspec.structs.replace(self, targets=nodes)
+        in_zones = {node for side in sides for node in side}
+        sides += [(node,) for node in nodes if node not in in_zones]
+        if others := tuple(node for node in roster.nodes if node not in nodes):
+            sides.append(others)
+        if len(sides) > _SIDES_MAX:
+            raise UsageError(f"too many sides in the partition: {len(sides)} (maximum {_SIDES_MAX})")
+        return Partition(sides=tuple(sides), for_us=self.for_us)
 
     def affected_links(self, roster: Roster) -> tuple[Pair, ...]:
         return links_touching(self.targets, roster.nodes)

@@ -43,7 +43,7 @@ class Heal(BaseCommand, frozen=True):
 
 
 class Undo(BaseCommand, frozen=True):
-    """Reverts the requesting client's most recent fault or parameter change (`tune` command)."""
+    """Reverts the requesting client's most recent fault, `tune`, `set … at`, `rtt` or `clients` command."""
 
     def canonical(self) -> str:
         return "undo"

@@ -48,7 +48,7 @@ class Repeat(BaseCommand, frozen=True, kw_only=True):
         return self.command.target_expressions()
 
     def resolved(self, roster: Roster) -> Self:
-        check_resolvable(self.command, roster.nodes)
+        check_resolvable(self.command, roster.nodes, roster.zones)
         return self
 
 

@@ -2,11 +2,13 @@
 
 - `set` changes any protocol setting of a lab; each node applies it when it next starts. In an incident run, it changes
   one of the incident's settings.
+- `set … at TARGET` changes a setting of some nodes, at once.
 - `tune` changes gossip and failure detector settings on running nodes.
 """
 
-from cluster.commands.command import BaseCommand
-from cluster.commands.line_reader import Line
+from cluster.commands.command import BaseCommand, NodeCommand
+from cluster.commands.line_reader import Line, take_targets
+from cluster.commands.settings import is_client_setting
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, require_parameter
 from cluster.commands.tuning import TuningChange, parse_change
 from cluster.commands.verb import DANGER_REVERSIBLE, Verb
@@ -21,6 +23,16 @@ class SetSetting(BaseCommand, frozen=True):
 
     def canonical(self) -> str:
         return f"set {self.setting} {self.value}"
+
+
+class SetAtNodes(NodeCommand, frozen=True):
+    """Gives the targets their own value of a setting, at once. They keep it when they restart."""
+
+    setting: str
+    value: str
+
+    def canonical(self) -> str:
+        return f"set {self.setting} {self.value} at {self.targets_text}"
 
 
 class Tune(BaseCommand, frozen=True):
@@ -46,23 +58,27 @@ def _parse_tune(line: Line) -> Tune:
     return Tune(tuple(changes.items()))
 
 
-def _parse_set(line: Line) -> SetSetting:
-    setting = line.take("a setting")
-    value = line.take("a value")
-    return line.end_with(SetSetting(*line.dialect.check_setting(setting, value)))
+def _parse_set(line: Line) -> SetSetting | SetAtNodes:
+    name = line.take("a setting")
+    setting, value = line.dialect.check_setting(name, line.take("a value"))
+    if line.dialect.is_incident or not line.words or line.words[0].key != "at":
+        return line.end_with(SetSetting(setting, value))
+    if is_client_setting(setting):
+        raise UsageError(f"{setting} is a setting of the clients, so it cannot be set at a node")
+    line.words.pop(0)
+    return line.end_with(SetAtNodes(take_targets(line), setting, value))
 
 
 VERBS = (
     Verb(
         verb="set",
         read=_parse_set,
-        usage="set NAME VALUE",
+        usage="set NAME VALUE [at T]",
         group="protocol",
         danger=DANGER_REVERSIBLE,
-        help="Change a protocol setting. Takes effect on each node at its next start.",
+        help="Change a protocol setting of T at once. Without 'at', each node takes it at its next start.",
         example="set pre_vote off",
-        undo="restore the old value and restart",
-        simulated_in=(),
+        undo="with 'at', restore the previous value",
     ),
     Verb(
         verb="tune",

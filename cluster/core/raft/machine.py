@@ -120,6 +120,11 @@ class Raft:
         """
         self.state.policy = policy
 
+    @property
+    def step_down_us(self) -> Micros:
+        """The longest that a leader can be without a quorum. It checks at each heartbeat."""
+        return self.state.policy.election_max_us + self.state.policy.heartbeat_us
+
     def set_election_timer(self, since_us: Micros, timeout_us: Micros) -> None:
         """Replace the random value of the running election timer, so that a simulator can repeat a known run."""
         self.state.election_timeout_us = timeout_us

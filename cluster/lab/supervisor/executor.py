@@ -17,6 +17,7 @@ from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
+from cluster.commands.settings import describe_next_start
 from cluster.commands.verbs.lab_time import pace_text
 from cluster.core.effects import TIMEOUT
 from cluster.core.errors import EnvironmentFailed, UsageError
@@ -321,7 +322,7 @@ class CommandExecutor:
 
     def _set_for_next_start(self, command: model.SetSetting, issuer: str) -> str:
         self._lab.tuner.set(command.setting, command.value)
-        return f"{command.setting} set to {command.value}; applies to each node when it next starts"
+        return describe_next_start(command.setting, command.value)
 
     def _tune_running_nodes(self, command: model.Tune, issuer: str) -> str:
         return self._lab.tuner.tune(command.changes, issuer) if command.changes else self._lab.tuner.describe()

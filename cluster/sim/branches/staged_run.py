@@ -179,10 +179,7 @@ class StagedRun(Branch):
         with suppress(AlreadySatisfied):
             if isinstance(command, model.Transfer):  # the leader knows the current voters
                 check_transfer(command.resolved(roster), replace(roster, voters=roster.nodes))
-            if isinstance(command, model.SetSetting):
-                world.tuner.set(command)
-            else:
-                execute_immediate(world, command, roster, USER_ISSUER, OpenExpectations(world, lambda: EMPTY))
+            execute_immediate(world, command, roster, USER_ISSUER, OpenExpectations(world, lambda: EMPTY))
 
     def _start_timers(self, _: StartTimers) -> None:
         self._world.tuner.set(model.SetSetting("election_timers", "on"))

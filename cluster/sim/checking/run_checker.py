@@ -42,6 +42,7 @@ from cluster.telemetry.events import (
     FaultBegan,
     NodeForgotten,
     NodeReady,
+    PlacesChanged,
     SuspicionChanged,
     TermRun,
     TuningChanged,
@@ -68,7 +69,9 @@ _MONITORED_NODE_EVENTS = frozenset(
 )
 # The node events that trigger an extra check of the node's state. A live lab checks states only periodically.
 _STATE_CHANGING_NODE_EVENTS = frozenset({RoleChanged, VoteDecided})
-_GOSSIP_MONITOR_EVENTS = frozenset({NodeReady, FaultBegan, ClockGap, SuspicionChanged, TuningChanged, NodeForgotten})
+_GOSSIP_MONITOR_EVENTS = frozenset(
+    {NodeReady, FaultBegan, ClockGap, SuspicionChanged, TuningChanged, PlacesChanged, NodeForgotten}
+)
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
 # A node's state describes the end of its log as at most this many ranges of entries, each range with a single term.
 _TERM_RANGES_MAX = 12
@@ -245,6 +248,7 @@ class RunChecker:
                 log=host.reported_term_runs,
                 quorum_age_us=replica.raft.quorum_age_us(now) if is_leader else -1,
                 disk_busy_us=0 if host.disk.idle else max(1, replica.raft.disk_busy_us(now)),
+                step_down_us=replica.raft.step_down_us if is_leader else 0,
             )
         )
 

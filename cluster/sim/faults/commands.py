@@ -40,11 +40,11 @@ def execute_command(world: World, command: Command, issuer: str = USER_ISSUER) -
         case model.Forget() as forget:
             _forget(world, forget, roster)
         case model.Timeout() as timeout:
-            check_timeout(timeout, roster)
-            for node in timeout.targets:
-                world.hosts[node].send_command(TIMEOUT, "")
+            _expire_election_timers(world, timeout, roster)
         case model.Tune() as tune:
             world.tuner.tune(tune, issuer)
+        case model.SetAtNodes() | model.SetRoundTrip() | model.PlaceClients() as change:
+            world.tuner.change_places(change, roster, issuer)
         case model.Wipe() as wipe:
             world.fault_injector.wipe(wipe, USER_ISSUER)
         case model.Workload(rate=rate):
@@ -60,6 +60,8 @@ def execute_fault_or_leader_command(world: World, command: Command, issuer: str)
     if isinstance(resolved, model.Fault):
         world.fault_injector.start(resolved, roster, issuer)
     elif isinstance(resolved, LeaderCommand):
+        if isinstance(resolved, model.Add | model.Replace):
+            world.tuner.place_members(resolved, roster)
         send_to_leader(world, roster.leader, resolved)
     else:
         world.trace_hasher.add((world.now, resolved.verb))
@@ -97,8 +99,14 @@ def _heal(world: World, command: model.Heal) -> None:
     world.fault_injector.end(faults, "healed")
 
 
+def _expire_election_timers(world: World, command: model.Timeout, roster: Roster) -> None:
+    check_timeout(command, roster)
+    for node in command.targets:
+        world.hosts[node].send_command(TIMEOUT, "")
+
+
 def _undo(world: World, issuer: str) -> None:
-    """Revert the issuer's newest fault or `tune` command."""
+    """Revert the issuer's newest fault or change of a setting."""
     if world.tuner.undo(issuer) is None:
         world.fault_injector.end([world.fault_injector.find_undoable(issuer)], "healed")
 

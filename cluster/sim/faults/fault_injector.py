@@ -162,6 +162,7 @@ class FaultInjector(FaultLifecycle):
     def _apply_link_clock_and_disk_faults(self) -> None:
         world = self._world
         plan = self.table.plan()
+        world.forget_client_routes()
         link_faults = {(fault.source, fault.target): fault for fault in plan.links}
         for link in world.links:
             link.fault = link_faults.get((link.source.node, link.target.node))

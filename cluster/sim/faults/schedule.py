@@ -11,18 +11,25 @@ Invariants:
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 
-from cluster.commands import Command, parse, parse_script
+from msgspec.structs import replace
+
+from cluster.commands import Command, model, parse, parse_script
 from cluster.commands.quantities import format_exact_duration
+from cluster.commands.targets import format_zone
+from cluster.commands.tuning import with_tuning
+from cluster.core.policy import RaftPolicy
 from cluster.core.types import MS, SECOND, Micros
 from cluster.sim.environment import SimEnvironment
 from cluster.sim.rng import SeededRng
 from cluster.sim.setup import Setup, runs_gossip_checks
+from cluster.telemetry.profiles import PROFILES
 
 TimedCommand = tuple[Micros, Command]
 # A generated fault is one or more commands, each with its delay after the start of the previous one.
 FaultSequence = list[tuple[Micros, str]]
 # No faults begin before this time, so that the cluster can elect its first leader.
 _FIRST_FAULT_US: Micros = 600 * MS
+_STRETCH_MAX = 50  # more could make a fault longer than the hour that a command allows
 
 
 def iter_schedule(setup: Setup, environment: SimEnvironment) -> Iterator[TimedCommand]:
@@ -44,24 +51,44 @@ def _generate_faults(setup: Setup, environment: SimEnvironment) -> Iterator[Time
     sequences = (
         {**FAULT_SEQUENCES, "crash": _generate_crash_or_outage} if runs_gossip_checks(setup) else FAULT_SEQUENCES
     )
-    now: Micros = _FIRST_FAULT_US
+    stretch = _measure_stretch(setup)
+    now: Micros = round(_FIRST_FAULT_US * stretch)
     while True:
-        now += rng.long_tailed_us(environment.fault_gap_us)
+        now += round(rng.long_tailed_us(environment.fault_gap_us) * stretch)
         kind = rng.choice(environment.fault_kinds)
         at_us = now
         generate = sequences.get(kind) or partial(_generate_percentage_fault, kind)
-        for wait_us, text in generate(_FaultGenerator(rng, setup.nodes, environment.fault_duration_us)):
-            at_us += wait_us
-            yield at_us, parse(text)
+        for wait_us, text in generate(_FaultGenerator(rng, setup, environment.fault_duration_us)):
+            at_us += round(wait_us * stretch)
+            yield at_us, _stretch_fault(parse(text), stretch)
         now = at_us
+
+
+def _measure_stretch(setup: Setup) -> float:
+    """Return how much longer the run's election timeout is than the one for which the faults' times are written."""
+    if not setup.zones and not setup.tuning:
+        return 1
+    timeout_us = with_tuning(PROFILES[setup.zones.default_profile], setup.tuning).raft.election_min_us
+    return min(max(1, timeout_us / RaftPolicy().election_min_us), _STRETCH_MAX)
+
+
+def _stretch_fault(command: Command, stretch: float) -> Command:
+    if stretch == 1 or not isinstance(command, model.Fault):
+        return command
+    times_us = {}
+    for field in ("for_us", "delay_us", "jitter_us", "skew_us"):
+        if hasattr(command, field):
+            times_us[field] = round(getattr(command, field) * stretch / MS) * MS
+    return replace(command, **times_us)
 
 
 class _FaultGenerator:
     """Generates random parts of fault commands: durations, nodes and links."""
 
-    def __init__(self, rng: SeededRng, nodes: int, typical_duration_us: Micros) -> None:
+    def __init__(self, rng: SeededRng, setup: Setup, typical_duration_us: Micros) -> None:
         self.rng = rng
-        self.nodes = nodes
+        self.nodes = setup.nodes
+        self.zones = tuple(map(format_zone, setup.zones.names))
         self.typical_duration_us = typical_duration_us
 
     def pick_duration_clause(self) -> str:
@@ -76,7 +103,8 @@ class _FaultGenerator:
 
     def pick_several_targets(self) -> str:
         """Pick the target expression for a fault that may affect several nodes."""
-        return self.rng.choice(("minority", "majority", "all", "followers", f"{self.pick_node()},{self.pick_node()}"))
+        pair = f"{self.pick_node()},{self.pick_node()}"
+        return self.rng.choice(("minority", "majority", "all", "followers", pair, *self.zones))
 
     def pick_links(self) -> str:
         """Pick the link expression for a network fault."""
@@ -118,6 +146,7 @@ def _generate_partition(generator: _FaultGenerator) -> FaultSequence:
         f"cut rest > {generator.pick_one_target()}",
         "cut bridge" if generator.nodes >= 3 else "isolate n1",
         "cut ring" if generator.nodes >= 4 else "isolate n1",
+        *(f"isolate {zone}" for zone in generator.zones),
     ]
     return [(0, f"{rng.choice(shapes)} {generator.pick_duration_clause()}")]
 

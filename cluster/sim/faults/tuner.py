@@ -3,7 +3,9 @@
 The user changes settings with the `tune` command. The policy in force, `World.policy`, is a *base policy* with the
 changes of all `tune` commands applied on top.
 
-The `undo` command reverts one `tune` command. The `heal` command ends faults but keeps tuned settings, as it does
+`set … at`, `rtt` and `clients` change `World.places` in the same way. A node's own settings apply on top of the policy.
+
+The `undo` command reverts one of these commands. The `heal` command ends faults but keeps tuned settings, as it does
 outside the simulator.
 """
 
@@ -11,28 +13,29 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.commands import model
-from cluster.commands.settings import bug_settings, setting_sections, with_setting
+from cluster.commands import display_command, model
+from cluster.commands.places import Places, PlacesCommand, describe_command
+from cluster.commands.roster import Roster
+from cluster.commands.settings import STARTUP_SETTINGS, bug_settings, display_setting, is_client_setting, with_setting
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.tuning import Tuning, TuningChange, check_interval_fits_timeout, parse_change, with_tuning
 from cluster.core.effects import Retune
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
-from cluster.core.types import Micros
-from cluster.telemetry.events import TuningChanged
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.events import PlacesChanged, TuningChanged
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
 
-_STARTUP_SETTINGS = ("snapshot_every", "window")
-
 
 class _ActiveTune(NamedTuple):
-    """A `tune` command that has not been undone. `issuer` names the sender, such as the user's script."""
+    """A `tune` command or a `places_command` that has not been undone. `issuer` names the sender."""
 
     changes: tuple[TuningChange, ...]
     issuer: str
     newest_fault_id: int  # the id of the newest fault that was active when the command ran, or 0
+    places_command: PlacesCommand | None = None
 
 
 class Tuner:
@@ -44,9 +47,24 @@ class Tuner:
         self._active_tunes: list[_ActiveTune] = []
         self._initial_policy = world.policy
         self._broadcasts: list[tuple[Micros, Policy]] = []
+        self._base_places = world.places
+        self._past_places: list[tuple[Micros, Places]] = []  # each with the time at which it was replaced
+        self._running: dict[NodeId, Policy] = {}  # without the node's own settings
+
+    def take_start_policy(self, node: NodeId) -> Policy:
+        """Return the policy for a new process of this node."""
+        self._running[node] = self._world.policy
+        return self._world.places.policy_of(node, self._world.policy)
+
+    def places_at(self, at_us: Micros) -> Places:
+        """Return the zones and the nodes' own settings at a past time."""
+        for until_us, places in self._past_places:
+            if at_us < until_us:
+                return places
+        return self._world.places
 
     def policy_at(self, at_us: Micros) -> Policy:
-        """Return the policy that the running nodes had at a past time."""
+        """Return the policy that the running nodes shared at a past time."""
         for since_us, policy in reversed(self._broadcasts):
             if since_us <= at_us:
                 return policy
@@ -61,13 +79,51 @@ class Tuner:
         policy = with_tuning(world.policy, command.changes)
         after = Tuning.from_policy(policy)
         check_interval_fits_timeout(before, after)
-        newest_fault_id = max((fault.id for fault in world.active_faults.active()), default=0)
-        self._active_tunes.append(_ActiveTune(command.changes, issuer, newest_fault_id))
+        self._active_tunes.append(_ActiveTune(command.changes, issuer, self._find_newest_fault_id()))
         changed = self._report_and_broadcast(policy, command.changes, "tune", issuer)
         return changed or ", ".join(f"{field} is already {value}" for field, value in command.changes)
 
+    def _find_newest_fault_id(self) -> int:
+        return max((fault.id for fault in self._world.active_faults.active()), default=0)
+
+    def change_places(self, command: PlacesCommand, roster: Roster, issuer: str) -> str:
+        """Execute a resolved command and describe the result. Raise `UsageError`, and change nothing, if invalid."""
+        response = describe_command(command, self._world.places, self._world.policy, roster.voters)
+        self._active_tunes.append(_ActiveTune((), issuer, self._find_newest_fault_id(), command))
+        self._switch_places(self._world.places.with_command(command), "command", issuer, command.canonical())
+        return response
+
+    def place_members(self, command: model.Add | model.Replace, roster: Roster) -> None:
+        """Give a zone to the nodes that a resolved command brings in. Raise `UsageError` if it names none."""
+        placed = self._base_places.with_members(command, roster)
+        if placed != self._base_places:
+            self._base_places = placed
+            self._switch_places(self._build_places(), "member", "", "")
+
+    def _build_places(self) -> Places:
+        places = self._base_places
+        for tune in self._active_tunes:
+            if tune.places_command is not None:
+                places = places.with_command(tune.places_command)
+        return places
+
+    def _switch_places(self, places: Places, cause: str, issuer: str, text: str) -> None:
+        world = self._world
+        before = world.places
+        self._past_places.append((world.now, before))
+        world.set_places(places)
+        world.checker.check_event(PlacesChanged(world.now, places, cause, issuer, text))
+        for node, host in world.hosts.items():
+            if host.replica is None or places.settings_of(node) == before.settings_of(node):
+                continue
+            old = before.policy_of(node, self._running[node])
+            new = places.policy_of(node, self._running[node])
+            host.replica.set_raft_policy(new.raft)
+            if (new.gossip, new.detect) != (old.gossip, old.detect):
+                host.deliver(Retune(new.gossip, new.detect))
+
     def undo(self, issuer: str) -> str | None:
-        """Revert the issuer's newest `tune` command and describe the result.
+        """Revert the issuer's newest change and describe the result.
 
         Return None if there is none, or if the issuer has a newer active fault, which must be undone first.
         """
@@ -76,6 +132,10 @@ class Tuner:
         if not own or (fault is not None and fault.id > self._active_tunes[own[-1]].newest_fault_id):
             return None
         undone = self._active_tunes.pop(own[-1])
+        if undone.places_command is not None:
+            text = undone.places_command.canonical()
+            self._switch_places(self._build_places(), "undo", issuer, text)
+            return f"reverted {display_command(text)}"
         changed = self._report_and_broadcast(self._build_effective_policy(), undone.changes, "undo", issuer)
         return f"tuning reverted: {changed or 'no value changed'}"
 
@@ -86,8 +146,10 @@ class Tuner:
 
     def set_at_once(self, command: model.SetSetting, issuer: str) -> None:
         """Execute the debugger's `set`, which also changes the running nodes."""
-        if setting_sections()[command.setting] == "client" or command.setting in _STARTUP_SETTINGS:
-            raise UsageError(f"{command.setting} cannot change during a run, because it is read only at startup")
+        if is_client_setting(command.setting) or command.setting in STARTUP_SETTINGS:
+            raise UsageError(
+                f"{display_setting(command.setting)} cannot change during a run, because it is read only at startup"
+            )
         for parameter in TUNABLE_PARAMETERS.values():
             if parameter.policy_attribute == command.setting:  # the checkers must learn of such a change
                 self.tune(model.Tune((parse_change(parameter.name, command.value),)), issuer)
@@ -96,7 +158,7 @@ class Tuner:
         world = self._world
         for host in world.hosts.values():
             if host.replica is not None:
-                host.replica.set_raft_policy(world.policy.raft)
+                host.replica.set_raft_policy(self.take_start_policy(host.node).raft)
         self._broadcast_policy(world.policy)
 
     def stop_key_workload(self) -> None:
@@ -114,9 +176,10 @@ class Tuner:
             # Modify the node directly instead of sending it a `Retune` input: `blame` requires the fix to be the only
             # change to the run.
             if host.replica is not None:
-                host.replica.set_raft_policy(world.policy.raft)
-                host.replica.gossip.retune(world.policy.gossip)
-                host.replica.detector.retune(world.policy.detect, host.node_time_us())
+                policy = self.take_start_policy(host.node)
+                host.replica.set_raft_policy(policy.raft)
+                host.replica.gossip.retune(policy.gossip)
+                host.replica.detector.retune(policy.detect, host.node_time_us())
 
     def _build_effective_policy(self) -> Policy:
         """Apply the changes of the active `tune` commands to the base policy."""
@@ -135,5 +198,7 @@ class Tuner:
         """Put `policy` in force, and send it to every node."""
         self._world.policy = policy
         self._broadcasts.append((self._world.now, policy))
-        for host in self._world.hosts.values():
-            host.deliver(Retune(policy.gossip, policy.detect))
+        for node, host in self._world.hosts.items():
+            self._running[node] = replace(self._running.get(node, policy), gossip=policy.gossip, detect=policy.detect)
+            own = self._world.places.policy_of(node, policy)
+            host.deliver(Retune(own.gossip, own.detect))

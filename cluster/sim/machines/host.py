@@ -147,8 +147,9 @@ class Host:
         entries = recovered.entries
         snapshot = recovered.snapshot
         base = recovered.base
+        policy = world.tuner.take_start_policy(self.node)
         self.replica = Replica(
-            self.node, world.nodes, setup.voters, world.policy, rng, self.epoch, hard, entries, snapshot, base
+            self.node, world.nodes, setup.voters, policy, rng, self.epoch, hard, entries, snapshot, base
         )
         last_index = base[0] + len(entries)
         world.trace_hasher.add((world.now, self.number, "starts", hard, last_index))

@@ -37,6 +37,7 @@ class Link:
         "_rng",
         "_slow_message_share",
         "_throttle",
+        "_transit_us",
         "_world",
         "cut",
         "fault",
@@ -51,6 +52,7 @@ class Link:
         self._rng = world.network_rng
         self._random = self._rng.random
         self._latency_us = environment.latency_us
+        self.update_distance()
         self._jitter_us = environment.jitter_us
         self._slow_message_share = environment.slow_message_share
         self._in_order = environment.in_order
@@ -58,6 +60,10 @@ class Link:
         self._throttle = Throttle()
         self.fault: LinkFault | None = None
         self.cut = False
+
+    def update_distance(self) -> None:
+        """Take the distance between the ends from the world's zones. Messages in flight keep their arrival times."""
+        self._transit_us = self._latency_us + self._world.zones.one_way_us(self.source.node, self.target.node)
 
     # ---- sending ------------------------------------------------------------------------------------------------
 
@@ -74,7 +80,7 @@ class Link:
             else:
                 self._send_faulty(message, deliver, self._in_order)
             return
-        at_us = world.now + self._latency_us + int(self._random() * self._jitter_us)
+        at_us = world.now + self._transit_us + int(self._random() * self._jitter_us)
         if self._slow_message_share and self._random() < self._slow_message_share:
             at_us += self._rng.long_tailed_us(20 * self._latency_us)
         if self._in_order:
@@ -92,7 +98,7 @@ class Link:
             self._send_faulty(message, self._deliver_gossip, False)
             return
         world = self._world
-        world.call_later(self._latency_us + int(self._random() * self._jitter_us), self._deliver_gossip, message)
+        world.call_later(self._transit_us + int(self._random() * self._jitter_us), self._deliver_gossip, message)
         if world.turn_recorder is not None:
             world.turn_recorder.record_message_sent(self, message, world.last_callback_id)
 
@@ -111,7 +117,7 @@ class Link:
             if wait_us is None:
                 self._lose_before_sending(message, "throttle")
                 continue
-            at_us = world.now + self._latency_us + int(self._random() * self._jitter_us) + delay_us + wait_us
+            at_us = world.now + self._transit_us + int(self._random() * self._jitter_us) + delay_us + wait_us
             if in_order and not fault.reorder:
                 at_us = self._last_us = max(at_us, self._last_us)
             world.last_callback_id += 1

@@ -131,7 +131,7 @@ class SteeredLink(Link):
 
     def _is_near(self, arrived_us: Micros) -> bool:
         """Check whether a live arrival can be of the message that is sent now, and not of an earlier or later try."""
-        latest_us = self._timeout_us
+        latest_us = self._timeout_us + self._transit_us - self._latency_us
         if self.fault is not None:
             latest_us += self.fault.delay_us + self.fault.jitter_us
         return -self._timeout_us // 2 < arrived_us - self._world.now < latest_us
@@ -147,7 +147,7 @@ class SteeredLink(Link):
     ) -> Micros:
         """Schedule an arrival, but no sooner than the link allows, and return its time."""
         world = self._world
-        delay_us = self._latency_us
+        delay_us = self._transit_us
         if self.fault is not None:
             delay_us += max(0, self.fault.delay_us - self.fault.jitter_us)
         delay_us = max(delay_us, at_us - world.now)

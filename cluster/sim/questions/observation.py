@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from cluster.check.availability import IDLE_US
 from cluster.check.outages import OutageMeter
+from cluster.check.zone_meter import ZoneMeter
 from cluster.core.errors import UsageError
 from cluster.core.raft.machine import Raft
 from cluster.core.types import MS, Micros, NodeId, Role
@@ -22,7 +23,7 @@ from cluster.sim.questions.faults import format_fault, is_new_fault
 from cluster.sim.questions.question import Question
 from cluster.sim.scripting.overrides import adds_lab_clients
 from cluster.sim.stepped_run import SteppedRun
-from cluster.sim.workload.clients import PROCESS_STEP, TIMED_OUT
+from cluster.sim.workload.clients import PROCESS_STEP, TIMED_OUT, find_client_number
 from cluster.telemetry.events import (
     Event,
     FaultBegan,
@@ -103,7 +104,8 @@ class Observer:
         self._seen = Observation(start_us=question.start_us, end_us=question.end_us, stop_reason=question.stop_reason)
         self._open_suspicions: dict[tuple[NodeId, NodeId], Period] = {}
         self._open_faults: dict[int, Period] = {}
-        self._meter = OutageMeter()
+        self._zone_meter = ZoneMeter(find_client_number)
+        self._meter = OutageMeter(self._zone_meter.predict_latency_us)
         # The rare successes of idle clients would cut an outage of the added ones into pieces, at random.
         has_added_clients = question.adds_clients or adds_lab_clients(question.setup.overrides)
         self._ignored_clients = sample_environment(question.setup).clients if has_added_clients else -1
@@ -170,7 +172,9 @@ class Observer:
         seen = self._seen
         if isinstance(event, HistoryLine):
             self._on_request(event)
-        elif isinstance(event, FaultBegan | FaultEnded):
+            return
+        self._zone_meter.handle_event(event)
+        if isinstance(event, FaultBegan | FaultEnded):
             self._on_fault(event)
         elif isinstance(event, RoleReported):
             if event.at_us < seen.start_us:
@@ -193,6 +197,7 @@ class Observer:
         if line.process % PROCESS_STEP <= self._ignored_clients:
             return
         self._meter.feed(line)
+        self._zone_meter.feed(line)
         if line.at_us < self._seen.start_us:
             return
         if line.kind == "invoke":

@@ -9,6 +9,7 @@
 | 6 | `Setup.keep_going` |
 | 13 | `Setup.reenactment`, and the overrides of `what if` |
 | 14 | The clients of a live lab, and `Reenactment.live` |
+| 15 | `Setup.zones`, and the commands `set … at`, `get … at`, `rtt` and `clients` |
 
 Most of these fields have a default that leaves an older run unchanged, so they need no step here.
 """

@@ -112,9 +112,9 @@ def _validate(setup: Setup) -> None:
     if setup.schedule is not None:
         list(iter_schedule(setup, sample_environment(setup)))
     if setup.reenactment is not None:
-        parse_script_lines("\n".join(setup.script))  # it may also have `set`
+        parse_script_lines("\n".join(setup.script))  # its nodes come and go
     elif setup.script:
-        compile_script("\n".join(setup.script), "script", setup.members)
+        compile_script("\n".join(setup.script), "script", setup.members, setup.zones)
     for line in setup.overrides:
         parse_override(line)
 

@@ -45,7 +45,7 @@ from cluster.sim.machines.network import Link
 from cluster.sim.scripting.no_effect import NoEffect, explain_no_effect
 from cluster.sim.scripting.script_parsing import unsupported_reason
 from cluster.sim.workload.lab_clients import add_lab_clients
-from cluster.sim.workload.script_clients import SingleOperationClient, to_client_operation
+from cluster.sim.workload.script_clients import SingleOperationClient
 lazy from cluster.debugger.built_in.protocols import PROTOCOLS  # most of the debugger, which a sweep does not need
 
 if TYPE_CHECKING:
@@ -153,9 +153,8 @@ def _execute_user_command(world: World, command: Command) -> NoEffect | None:
     """Execute a lab command, and return why it had no effect, if so. A `put` or `get` starts an additional client."""
     if isinstance(command, model.Put | model.Get):
         # Derive the client number from the step, so that clients started at different steps do not collide.
-        SingleOperationClient(
-            world, _FIRST_USER_CLIENT_NUMBER + world.steps, to_client_operation(command), lambda reason: None
-        ).start_next_operation()
+        number = _FIRST_USER_CLIENT_NUMBER + world.steps
+        SingleOperationClient(world, number, command.resolved(world.roster()), lambda _: None).start_next_operation()
         return None
     if isinstance(command, model.SetSetting):
         no_effect = explain_no_effect(world, command)

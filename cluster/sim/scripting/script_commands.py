@@ -7,7 +7,9 @@ A script must behave as it does on real processes, so this module rejects the co
 from typing import TYPE_CHECKING
 
 from cluster.commands import display_command, model
+from cluster.commands.places import PlacesCommand
 from cluster.commands.roster import Roster
+from cluster.commands.settings import describe_next_start
 from cluster.scripts import preconditions
 from cluster.sim.faults.commands import execute_command
 from cluster.sim.scripting.expectations import OpenExpectations
@@ -30,6 +32,11 @@ def execute_immediate(
     """
     if isinstance(command, model.Tune):
         return CommandResult(CommandOutcome.DONE, world.tuner.tune(command, issuer))
+    if isinstance(command, model.SetSetting):
+        world.tuner.set(command)
+        return CommandResult(CommandOutcome.DONE, describe_next_start(command.setting, command.value))
+    if isinstance(command, PlacesCommand):
+        return CommandResult(CommandOutcome.DONE, world.tuner.change_places(command.resolved(roster), roster, issuer))
     if isinstance(command, model.Undo) and (reverted := world.tuner.undo(issuer)) is not None:
         return CommandResult(CommandOutcome.DONE, reverted)
     if isinstance(command, model.Repair):

@@ -4,9 +4,10 @@ from collections.abc import Sequence
 
 from cluster.commands import display_command, model
 from cluster.commands.command import BaseCommand
-from cluster.commands.dialect import LabKind
+from cluster.commands.dialect import LabKind, zoned_dialect
 from cluster.commands.script import ScriptLine, parse_script_lines, reject_bad_lines
 from cluster.commands.verbs import can_simulate
+from cluster.commands.zones import NO_ZONES, Zones
 from cluster.core.types import NodeId
 from cluster.sim.faults.commands import added_nodes
 from cluster.sim.faults.schedule import format_timed_command
@@ -21,12 +22,12 @@ _UNSUPPORTED_REASONS = {
 }
 
 
-def parse_simulated_script(text: str, name: str, nodes: Sequence[NodeId]) -> list[ScriptLine]:
+def parse_simulated_script(text: str, name: str, nodes: Sequence[NodeId], zones: Zones = NO_ZONES) -> list[ScriptLine]:
     """Parse a script. Raise a `UsageError` that lists the lines that cannot be simulated, if there are any.
 
     `name` is the script's name in error messages.
     """
-    lines = parse_script_lines(text, name, nodes)
+    lines = parse_script_lines(text, name, nodes, zoned_dialect(zones))
     in_file_order = sorted(lines, key=lambda line: line.number)
     reject_bad_lines(
         [f"{name}:{line.number}:1: {why}" for line in in_file_order if (why := unsupported_reason(line.command, nodes))]
@@ -39,9 +40,9 @@ def encode_script(lines: Sequence[ScriptLine]) -> tuple[str, ...]:
     return tuple(format_timed_command((line.at_us, line.command)) for line in lines)
 
 
-def compile_script(text: str, name: str, nodes: Sequence[NodeId]) -> tuple[str, ...]:
+def compile_script(text: str, name: str, nodes: Sequence[NodeId], zones: Zones = NO_ZONES) -> tuple[str, ...]:
     """Parse a script and encode it with `encode_script`. Raise `UsageError` if a line cannot be simulated."""
-    return encode_script(parse_simulated_script(text, name, nodes))
+    return encode_script(parse_simulated_script(text, name, nodes, zones))
 
 
 def unsupported_reason(command: BaseCommand, nodes: Sequence[NodeId]) -> str:

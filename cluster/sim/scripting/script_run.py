@@ -18,8 +18,8 @@ from cluster.commands import model
 from cluster.commands.roster import Roster
 from cluster.commands.script import parse_script_lines
 from cluster.core.errors import UsageError
-from cluster.core.kv.ops import Get, Put, Reply
-from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.core.kv.ops import Reply
+from cluster.core.types import MS, SECOND, Micros
 from cluster.scripts import preconditions, schedule
 from cluster.scripts.expectation import ExpectationCheck
 from cluster.scripts.results import ScriptResults, repetition_client_name
@@ -33,11 +33,10 @@ from cluster.sim.faults.schedule import format_timed_command
 from cluster.sim.scripting.expectations import OpenExpectations
 from cluster.sim.scripting.leader_requests import LeaderRequests
 from cluster.sim.scripting.script_commands import execute_immediate
-from cluster.sim.workload.script_clients import SingleOperationClient, to_client_operation
+from cluster.sim.workload.script_clients import SingleOperationClient
 from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult, classify_error
 from cluster.telemetry.events import Event, LabClosed
 from cluster.telemetry.fold import fold
-from cluster.telemetry.history.histories import describe_reply
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.leader_request import LeaderCommand
 from cluster.telemetry.view import EMPTY
@@ -171,7 +170,7 @@ class ScriptRun:
             check = ExpectationCheck(command, roster, self._world.now)
             self.expectations.open(check, partial(self._record_result, execution), repetition_id)
         elif isinstance(command, model.Put | model.Get):
-            self._start_operation(command, execution)
+            self._start_operation(command.resolved(roster), execution)
         elif isinstance(command, LeaderCommand):
             self._request_from_leader(command.resolved(roster), roster, execution)
         else:
@@ -187,12 +186,13 @@ class ScriptRun:
             preconditions.check_transfer(command, roster)
         elif isinstance(command, model.Replace):
             preconditions.check_replace(command, self._view)
+        if isinstance(command, model.Add | model.Replace):
+            self._world.tuner.place_members(command, roster)
         self._leader_requests.submit(
             command, partial(self._record_result, execution), is_awaited=not execution.is_repeated
         )
 
     def _start_operation(self, command: model.Put | model.Get, execution: Execution) -> None:
-        operation = to_client_operation(command)
         awaited = 0 if execution.is_repeated else 1
         self._open_operations += awaited
 
@@ -200,18 +200,15 @@ class ScriptRun:
             self._open_operations -= awaited
             self._record_result(execution, CommandResult(CommandOutcome.FAILED, reason))
 
-        def succeeded(reply: Reply, node: NodeId) -> None:
+        def succeeded(reply: Reply, text: str) -> None:
             self._open_operations -= awaited
-            value = reply.value if isinstance(operation, Get) else None
-            self._record_result(
-                execution, CommandResult(CommandOutcome.DONE, describe_reply(operation, reply, node), value)
-            )
-            if isinstance(operation, Put) and self._counts_own_puts_as_writes:
+            value = reply.value if isinstance(command, model.Get) else None
+            self._record_result(execution, CommandResult(CommandOutcome.DONE, text, value))
+            if isinstance(command, model.Put) and self._counts_own_puts_as_writes:
                 self.expectations.record_write()
 
-        SingleOperationClient(
-            self._world, next(self._operation_numbers), operation, failed, succeeded
-        ).start_next_operation()
+        client = SingleOperationClient(self._world, next(self._operation_numbers), command, failed, succeeded)
+        client.start_next_operation()
 
     # ---- telemetry ----------------------------------------------------------------------------------------------
 

@@ -4,11 +4,11 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cluster.commands import model, parse
+from cluster.commands import parse
+from cluster.commands.dialect import zoned_dialect
 from cluster.scripts.schedule import Execution
 from cluster.sim.reenactment_plan import Reenactment
 from cluster.sim.scripting.script_run import ScriptRun
-from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -29,13 +29,9 @@ class SteeredScriptRun(ScriptRun):
     def _execute(self, execution: Execution) -> None:
         world = self._world
         origin = self._plan.origins[execution.line_index]
-        if isinstance(execution.command, model.SetSetting):
-            world.tuner.set(execution.command)
-            self._record_result(execution, CommandResult(CommandOutcome.DONE, execution.command.canonical()))
-            return
         world.active_faults.skip_ids_before(origin.fault_id)
         # A branch may have another leader. An operator who typed `pause leader` would then have paused that one.
         if not world.is_steered and world.leader() not in (None, origin.leader):
-            line = replace(execution.line, command=parse(origin.requested_text))
+            line = replace(execution.line, command=parse(origin.requested_text, zoned_dialect(world.zones)))
             execution = execution._replace(line=line)
         super()._execute(execution)

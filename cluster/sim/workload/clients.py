@@ -6,7 +6,8 @@ A write without a reply has an unknown outcome. About half of the clients retry 
 lets the store detect duplicates. The history shows all attempts as one operation.
 """
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
 
 from cluster.core.effects import FromClient
 from cluster.core.kv.ops import LEASE, LINEARIZABLE, NO_SESSION, Cas, Get, OpenSession, Operation, Put, Reply
@@ -50,6 +51,11 @@ _HISTORY_FUNCTIONS: dict[type, str] = {Get: "read", Put: "write", Cas: "cas"}
 _AttemptResult = tuple[int, Reply, NodeId]
 
 
+def find_client_number(process: int) -> int:
+    """Return the number of the client that owns a process of the history."""
+    return process % PROCESS_STEP
+
+
 class Client:
     """A workload client. Call `start_next_operation` once; each finished operation then schedules the next.
 
@@ -64,7 +70,9 @@ class Client:
         self._random = self._rng.random
         self.process = number
         self._voters = world.setup.voters
+        self.zone = world.zones.zone_of_client(number)  # "" without zones
         self.target: NodeId = self._rng.choice(self._voters)
+        self._prefer_own_zone()
         self._timeout_us = self._rng.choice(TIMEOUTS_US)
         self._read_percent = self._rng.choice(_READ_PERCENTAGES)
         self._sends_lease_reads = lease_reads
@@ -90,6 +98,12 @@ class Client:
         self._interval_us: Micros = 0
         self._operation_began_us: Micros = 0
         self._workload_version: int | None = None  # increases with every `set_workload`
+
+    def _prefer_own_zone(self) -> None:
+        """Start with a voter nearby, if there is one, so that the first redirect costs no round trip."""
+        nearby = [voter for voter in self._voters if self._world.zones.zone_of(voter) == self.zone]
+        if self.zone and nearby:
+            self.target = nearby[self.number % len(nearby)]
 
     def reseed(self, seed: int) -> None:
         self._rng.reseed(seed)
@@ -160,15 +174,24 @@ class Client:
             self._token,
             operation if self._session_request is None else self._retries.build_request(self._session_request),
         )
-        world.call_later(
-            _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US),
-            self._deliver_request,
-            (self.target, request),
-        )
-        self._timeout_at_us = world.now + self._timeout_us
+        self._transmit(self.target, self._deliver_request, (self.target, request), is_request=True)
+        timeout_us = self._timeout_us + world.request_allowance_us
+        self._timeout_at_us = world.now + timeout_us
         if not self._is_timeout_armed:
             self._is_timeout_armed = True
-            world.call_later(self._timeout_us, self._check_timeout, None)
+            world.call_later(timeout_us, self._check_timeout, None)
+
+    def _transmit(self, node: NodeId, deliver: Callable[[Any], None], message: Any, *, is_request: bool) -> None:
+        """Schedule the arrival of a message to or from `node`, unless a partition between zones drops it."""
+        delay_us = _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US)
+        if self.zone:
+            route = self._world.find_client_route(self.zone, node)
+            link = route.request if is_request else route.reply
+            between_zones_us = link.sample_delay_us(self._rng)
+            if between_zones_us is None:
+                return
+            delay_us += between_zones_us
+        self._world.call_later(delay_us, deliver, message)
 
     def _deliver_request(self, sent: tuple[NodeId, FromClient]) -> None:
         """Pass a request to its node, or fail the attempt if the node refuses the connection."""
@@ -207,11 +230,7 @@ class Client:
 
     def on_reply_sent(self, token: int, reply: Reply, node: NodeId) -> None:
         """Schedule the arrival of a node's reply to the request `token`, after the network latency."""
-        self._world.call_later(
-            _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US),
-            self._on_reply_arrived,
-            (token, reply, node),
-        )
+        self._transmit(node, self._on_reply_arrived, (token, reply, node), is_request=False)
 
     def on_connection_lost(self, token: int) -> None:
         """Report a lost connection: the node crashed while it held this request."""
@@ -219,11 +238,7 @@ class Client:
 
     def _fail_after_latency(self, token: int, reply: Reply, node: NodeId) -> None:
         """End the attempt `token` with the connection error in `reply`, after the network latency."""
-        self._world.call_later(
-            _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US),
-            self._end_attempt_if_current,
-            (token, reply, node),
-        )
+        self._transmit(node, self._end_attempt_if_current, (token, reply, node), is_request=False)
 
     def _check_timeout(self, _: None) -> None:
         """Time out the current attempt, or re-arm the check if a later attempt has moved the deadline."""

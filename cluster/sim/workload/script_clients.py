@@ -12,6 +12,7 @@ from cluster.core.kv.ops import SERIALIZABLE, Get, Operation, Put, Reply
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.sim.workload.clients import SLOTS_PER_CLIENT, TIMEOUTS_US, Client
+from cluster.telemetry.history.histories import describe_rejected_read, describe_reply
 from cluster.telemetry.history.history_line import SINGLE_WRITER_KEY_PREFIX
 from cluster.telemetry.leader_request import COMMAND_TIMEOUT_US
 
@@ -51,19 +52,28 @@ class SteadyWriter(Client):
 class SingleOperationClient(Client):
     """Runs one operation from a script or the debugger.
 
-    `on_success(reply, node)` is called on success, and `on_failure(reason)` if the command timeout passes first.
+    `on_success(reply, text)` is called on success, and `on_failure(reason)` if the command timeout passes first, or if
+    the one node that a `get` names does not serve it. `command` is resolved.
     """
 
     def __init__(
         self,
         world: World,
         number: int,
-        operation: Operation,
+        command: model.Put | model.Get,
         on_failure: Callable[[str], None],
-        on_success: Callable[[Reply, NodeId], None] | None = None,
+        on_success: Callable[[Reply, str], None] | None = None,
     ) -> None:
         super().__init__(world, _FIRST_USER_CLIENT_NUMBER + number, STEADY_INTERVAL_US)
+        operation = to_client_operation(command)
         self._requested_operation = operation
+        self._only_node = command.node if isinstance(command, model.Get) else ""
+        self.zone = command.zone or world.zones.zone_of(self._only_node) or world.zones.zone_of_client(1)
+        self._prefer_own_zone()
+        if self._only_node:
+            self.target = self._only_node
+            self._switches_nodes = False
+            self._timeout_us = TIMEOUTS_US[-1]
         self._on_failure = on_failure
         self._until_us = world.now + COMMAND_TIMEOUT_US
         self._on_success = on_success
@@ -84,12 +94,24 @@ class SingleOperationClient(Client):
 
     def on_finished(self, operation: Operation, reply: Reply) -> None:
         if reply.outcome == "ok":
+            text = describe_reply(operation, reply, self.target) + self._compare_with_puts(operation, reply)
             if self._on_success is not None:
-                self._on_success(reply, self.target)
+                self._on_success(reply, text)
+        elif self._only_node:
+            self._on_failure(describe_rejected_read(reply, self._only_node))
         elif self._world.now < self._until_us:
             self._world.call_later(STEADY_INTERVAL_US, self.start_next_operation, None)
         else:
             self._on_failure(f"no response within {COMMAND_TIMEOUT_US // SECOND} s")
+
+    def _compare_with_puts(self, operation: Operation, reply: Reply) -> str:
+        """Record a successful write, or return the label of a stale read."""
+        puts = self._world.acked_puts
+        if isinstance(operation, Get):
+            return puts.label_read(operation.key, reply.revision, self._operation_began_us)
+        if isinstance(operation, Put):
+            puts.record(operation.key, operation.value, reply.revision, self._world.now)
+        return ""
 
 
 class StagedClient(Client):
@@ -98,6 +120,7 @@ class StagedClient(Client):
     def __init__(self, world: World, node: NodeId) -> None:
         super().__init__(world, _FIRST_USER_CLIENT_NUMBER + world.steps, 0)
         self.target = node
+        self.zone = ""
 
     def _retry_policy(self) -> ClientPolicy:
         return ClientPolicy()

@@ -15,6 +15,11 @@ from typing import Final
 
 from msgspec.structs import astuple
 
+from cluster.commands.places import Places
+from cluster.commands.settings import find_setting
+from cluster.commands.zone_options import check_zones
+from cluster.core.errors import UsageError
+from cluster.core.policy import Policy
 from cluster.core.types import NODES_MAX, SECOND, VALUE_BYTES_MAX, Micros, NodeId, Role, is_node_id
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types import reported_state, traffic
@@ -117,6 +122,8 @@ def _is_plausible(event: e.Event, known_nodes: frozenset[NodeId]) -> bool:
             return _is_possible_lab(event, known_nodes)
         case e.TuningChanged(tuning=tuning, changes=changes):
             return tuning.is_plausible and all(len(field + value) <= LINE_CHARS_MAX for field, value in changes)
+        case e.PlacesChanged(places=places):
+            return _are_possible_places(places)
         case e.NodeAdded(node=node):
             return is_node_id(node) and len(known_nodes) <= NODES_MAX
         case e.FaultPlanChanged(plan=plan, sides=sides):
@@ -136,6 +143,18 @@ def _is_plausible(event: e.Event, known_nodes: frozenset[NodeId]) -> bool:
             return all(line.node in known_nodes or _is_own_node_id(line.node) for line in lines)
         case e.ProcessChanged(state=state):
             return state in PROCESS_STATES
+    return True
+
+
+def _are_possible_places(places: Places) -> bool:
+    if not all(is_node_id(each.node) and find_setting(each.setting) == each.setting for each in places.settings):
+        return False
+    try:
+        check_zones(places.zones)
+        for node in {each.node for each in places.settings}:
+            places.policy_of(node, Policy())
+    except UsageError:
+        return False
     return True
 
 

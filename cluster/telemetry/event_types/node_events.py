@@ -109,6 +109,7 @@ class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
     gossip: GossipStatus | None = None  # for checking the gossip invariants; None in older recordings
     gossip_bytes_sent: int = 0  # the encoded size of all gossip datagrams, including those that a fault dropped
     last_entries: tuple[str, ...] = ()  # the names of the entries up to `last_index`; empty in older recordings
+    step_down_us: Micros = 0  # the longest that a leader's settings let it go without a quorum; 0 unless it leads
 
 
 class RoleReported(msgspec.Struct, frozen=True, array_like=True, tag="role"):

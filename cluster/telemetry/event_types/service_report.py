@@ -2,9 +2,28 @@
 
 import msgspec
 
-from cluster.core.types import Micros
+from cluster.core.types import Micros, NodeId
 
 Periods = tuple[tuple[Micros, Micros], ...]  # the start and the end of each, in time order
+
+
+class ZoneService(msgspec.Struct, frozen=True, array_like=True):
+    """What the clients of one zone have experienced lately.
+
+    Attributes:
+        clients: Their numbers, such as 1 for c1.
+        node: The node that served their latest successful request, or "".
+        write_us, read_us: The median latency of the last few requests that this node served, or None.
+        unserved_us: For how long they have been trying without a success. While all is well, this is at most the age
+            of one request.
+    """
+
+    zone: str
+    clients: tuple[int, ...]
+    node: NodeId
+    write_us: Micros | None
+    read_us: Micros | None
+    unserved_us: Micros
 
 
 class ServiceReport(msgspec.Struct, frozen=True, array_like=True):
@@ -33,3 +52,4 @@ class ServiceReport(msgspec.Struct, frozen=True, array_like=True):
     likely_outages: Periods = ()
     is_down: bool = False
     is_final: bool = False
+    zones: tuple[ZoneService, ...] = ()  # one for each zone that has clients

@@ -8,6 +8,7 @@ These events are ground truth: for example, the supervisor itself injects the fa
 
 import msgspec
 
+from cluster.commands.places import Places
 from cluster.commands.tuning import Tuning, TuningChange
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
@@ -79,6 +80,22 @@ class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):
     cause: str
     by: str  # the client that sent the command
     changes: tuple[TuningChange, ...] = ()
+
+
+class PlacesChanged(msgspec.Struct, frozen=True, array_like=True, tag="places"):
+    """The zones and the nodes' own settings. A lab that has neither never reports this.
+
+    Attributes:
+        cause: "start" right after `LabOpened`; "command" for `rtt`, `clients` or `set … at`; "undo"; "reset"; or
+            "member" if a new node got a zone.
+        text: The resolved command that was run or undone, or "".
+    """
+
+    at_us: Micros
+    places: Places
+    cause: str
+    by: str = ""
+    text: str = ""
 
 
 # The `ProcessChanged.reason` of a node that `reset` starts. Recordings store it, so it must not be reworded.
@@ -291,6 +308,7 @@ SupervisorEvent = (
     | FaultEnded
     | FaultPlanChanged
     | TuningChanged
+    | PlacesChanged
     | CommandDone
     | AttachmentChanged
     | KeepRunningEnabled

@@ -4,6 +4,7 @@ A read never has an effect, so an unsuccessful read is always `fail`.
 """
 
 from cluster.core.kv.ops import NO_SESSION, Cas, Get, Operation, Put, Reply
+from cluster.core.raft.wire_text import NOT_LEADER
 from cluster.core.types import NodeId
 from cluster.telemetry.history.history_line import NOT_SWAPPED
 
@@ -36,7 +37,12 @@ def first_process_number(client: str, incarnation: int) -> int:
 
 def client_of_process(process: int) -> str:
     """Return the name of the client that owns a process number."""
-    return f"c{process // _PROCESSES_PER_INCARNATION % _CLIENTS_MAX}"
+    return f"c{find_client_number(process)}"
+
+
+def find_client_number(process: int) -> int:
+    """Return the number of the live client that owns a process number: 3 for "c3"."""
+    return process // _PROCESSES_PER_INCARNATION % _CLIENTS_MAX
 
 
 def invocation_value(operation: Operation) -> Value:
@@ -70,6 +76,14 @@ def describe_reply(operation: Operation, reply: Reply, node: NodeId) -> str:
         return f"written by {node}, revision {reply.revision}"
     found = "does not exist" if reply.value is None else f"= {reply.value}"
     return f"{operation.key} {found} ({node}, revision {reply.revision})"
+
+
+def describe_rejected_read(reply: Reply, node: NodeId) -> str:
+    """Return the response text of a `get … at NODE` that did not succeed."""
+    if reply.error != NOT_LEADER:
+        return f"{node} did not serve the read: {_describe_error(reply.error)}"
+    leader = "it knows of no leader" if reply.leader is None else f"{reply.leader} leads"
+    return f"{node} rejected the read, because {leader}: add 'serializable' to read {node}'s own copy"
 
 
 def _describe_error(error: str) -> str:

@@ -75,6 +75,7 @@ def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_
         heartbeats=metrics.heartbeats,
         gossip_bytes_sent=metrics.gossip_bytes_sent,
         last_entries=name_last_entries(raft.log) if raft else (),
+        step_down_us=raft.step_down_us if raft and is_leader else 0,
     )
 
 

@@ -31,6 +31,7 @@ def build_roster(view: ClusterView, draw: int = 0) -> Roster:
         draw=draw,
         forgotten=view.forgotten,
         replicas=replicas if view.servers else None,
+        zones=view.zones,
     )
 
 

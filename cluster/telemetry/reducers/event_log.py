@@ -225,6 +225,18 @@ def _describe_tuning(event: events.TuningChanged, before: ClusterView, after: Cl
     return LogLine(event.at_us, "", "TUNE", f"{text} by {event.by}", public_text=text)
 
 
+def _describe_places(event: events.PlacesChanged, *_: ClusterView) -> LogLine | None:
+    if event.cause == "start":
+        zones = "; ".join(f"{zone.name}: {', '.join(zone.nodes)}" for zone in event.places.zones.zones)
+        return LogLine(event.at_us, "", "LAB", f"zones {zones}")
+    if not event.text:
+        return None
+    text = display_command(event.text)
+    if event.cause == "undo":
+        text = f"undo: {text}"
+    return LogLine(event.at_us, "", "TUNE", f"{text} by {event.by}", public_text=text)
+
+
 def _describe_rumour(event: events.RumourLearned, before: ClusterView, after: ClusterView) -> LogLine | None:
     if not rumours.is_new_rumour(before, event):
         return None
@@ -309,6 +321,7 @@ _DESCRIBERS: dict[type, Callable[[Any, ClusterView, ClusterView], LogLine | None
     events.DiskStalled: _describe_disk_stall,
     events.SuspicionChanged: _describe_suspicion,
     events.TuningChanged: _describe_tuning,
+    events.PlacesChanged: _describe_places,
     events.RumourLearned: _describe_rumour,
     events.ClockGap: _describe_clock_gap,
     events.FaultBegan: _describe_fault_start,

@@ -10,6 +10,7 @@ from cluster.commands.settings import setting_sections
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.verbs.partitions import PARTITION_SHAPES
 from cluster.commands.verbs.scripting import CLUSTER_CONDITIONS, NODE_STATES
+from cluster.commands.zones import RoundTrip
 from cluster.core.kv.ops import READ_MODES
 
 ROLE_ATOMS = ("leader", "followers", "any", "minority", "majority", "rest", "all")
@@ -55,6 +56,7 @@ def tunings(draw: st.DrawFn) -> model.Tune:
 
 
 processes = st.sampled_from(["w1", "w2", "payd"])
+zones = st.sampled_from(("us", "eu-west-1", "s"))
 RUN = incident_dialect(("w1", "w2", "payd"), {}, ("pay.before@w1",), ("w1",))
 PATTERNS = ("COMMIT", 'SELECT "a" -> ? | ? FROM t FOR UPDATE', "SET x for 3s", "POST /a/?/b; …; it's")
 COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
@@ -118,6 +120,9 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
         model.Rumour, st.one_of(st.sampled_from(("", "from n2 x")), texts), st.sampled_from(("", "n3", "leader"))
     ),
     model.SetSetting: toggle_settings(),
+    model.SetAtNodes: st.builds(model.SetAtNodes, targets, st.just("election_timeout"), st.just("1s-3s")),
+    model.SetRoundTrip: st.builds(model.SetRoundTrip, st.builds(RoundTrip, zones, zones, st.integers(0, 1_000_000))),
+    model.PlaceClients: st.builds(model.PlaceClients, st.lists(zones, min_size=1, max_size=4).map(tuple)),
     model.Tune: tunings(),
     model.Repeat: st.tuples(
         st.integers(100_000, DURATION_MAX_US),

@@ -8,6 +8,7 @@ from cluster.commands import model as m
 from cluster.commands.dialect import incident_dialect
 from cluster.commands.grammar import parse
 from cluster.commands.verbs import VERBS
+from cluster.commands.zones import RoundTrip
 from cluster.core.errors import UsageError
 
 pytestmark = pytest.mark.exhaustive
@@ -87,6 +88,9 @@ RIGHT: list[tuple[str, m.Command]] = [
     ("tune", m.Tune()),
     ("tune threshold 12 fanout 2", m.Tune((("threshold", "12"), ("fanout", "2")))),
     ("set pre_vote off", m.SetSetting("pre_vote", "off")),
+    ("set election-timeout 1s-2s at n1 n2", m.SetAtNodes(("n1", "n2"), "election_timeout", "1s")),
+    ("rtt zone:us zone:eu 80 ms", m.SetRoundTrip(RoundTrip("us", "eu", 80_000))),
+    ("clients in zone:eu, zone:us", m.PlaceClients(("eu", "us"))),
     ("every 5s pause any 1s", m.Repeat(every_us=5_000_000, command=m.Pause(targets=("any",), for_us=1_000_000))),
     (
         "every 500ms for 1min put a>b 1 | 2",
@@ -134,6 +138,8 @@ WRONG = [
     ("Lose requests n1", "column 1: unknown command 'Lose requests' (did you mean 'lose-request'?)"),
     ("drop response a > b", "column 1: unknown command 'drop response' (did you mean 'drop-response'?)"),
     ("zzz", "column 1: unknown command 'zzz'"),
+    ("rtt us 5ms", "column 8: invalid argument '5ms': expected a zone, such as eu"),
+    ("clients eu", "column 9: invalid argument 'eu': expected 'in' and zones, as in 'clients in eu,us'"),
     ("cut", "column 4: incomplete command: expected a node or a role"),
     ("cut n1", "column 7: incomplete command: expected '|' (two sides) or '>' (one way), as in 'partition n1 | n2'"),
     ("cut n1 |", "column 9: incomplete command: expected a node or a role"),

@@ -9,6 +9,7 @@ from cluster.commands.settings import (
     DETECTOR_NAMES,
     bug_settings,
     bugs_in,
+    display_setting,
     setting_sections,
     setting_values,
     validate_setting,
@@ -69,12 +70,12 @@ def test_unusable_value_is_rejected(field: str, value: str, wanted: str) -> None
     with pytest.raises(UsageError) as refused:
         validate_setting(Word(field, 5), Word(value, 20))
     assert str(refused.value) == f"column 20: invalid argument {value!r}: expected {wanted}"
-    with pytest.raises(UsageError, match=f"^invalid value '{value}' for {field}: expected {wanted}$"):
+    with pytest.raises(UsageError, match=f"^invalid value '{value}' for {display_setting(field)}: expected {wanted}$"):
         with_setting(Policy(), field, value)
 
 
 def test_minimum_election_timeout_stays_below_the_maximum() -> None:
-    with pytest.raises(UsageError, match=r"election_min_us \(2s\) would exceed election_max_us \(300ms\)"):
+    with pytest.raises(UsageError, match=r"election-min \(2s\) would exceed election-max \(300ms\)"):
         with_setting(Policy(), "election_min_us", "2s")
     slow = with_setting(with_setting(Policy(), "election_max_us", "4s"), "election_min_us", "2s")
     assert (slow.raft.election_min_us, slow.raft.election_max_us) == (2_000_000, 4_000_000)

@@ -44,9 +44,17 @@ def test_invalid_value_gets_one_short_line_with_the_valid_values(field, value):
     assert len(str(error.value)) < 120
 
 
-@pytest.mark.parametrize("text", ["treshold=8", "=8", "threshold", ""])
-def test_unknown_field_lists_the_fields(text):
-    with pytest.raises(UsageError, match=", ".join(TUNABLE_PARAMETERS)):
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("treshold=8", r"did you mean 'threshold'\?\); choose from election-timeout, "),
+        ("=8", "choose from election-timeout, "),
+        ("threshold", "expected NAME=VALUE"),
+        ("", "expected NAME=VALUE"),
+    ],
+)
+def test_invalid_assignment_says_what_is_expected(text, error):
+    with pytest.raises(UsageError, match=error):
         parse_assignment(text)
 
 

@@ -17,7 +17,7 @@ from cluster.text.plaintext import GZIP_MAGIC, mask_controls
 from tui.cli.debug.debug_options import reject_run_options
 from tui.cli.exits import GOOD, print_error
 from tui.cli.script_report import print_warnings
-from tui.option_types import list_given_options
+from tui.option_types import given_or_none, list_given_options
 lazy from cluster.commands.script import ScriptLine
 lazy from cluster.debugger.debugger import ReadOnlyDebugger
 lazy from cluster.debugger.user_systems.requests.debugger import RequestDebugger
@@ -30,7 +30,6 @@ lazy from cluster.reports.skips import INCOMPLETE_FILE, RunWarning
 lazy from cluster.sim.debugging.debugger import Debugger
 lazy from cluster.sim.repros.repro import Repro, is_same_run, try_replay
 lazy from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
-lazy from cluster.sim.scripting.script_parsing import encode_script, parse_simulated_script
 lazy from cluster.sim.sweep.options import build_template
 lazy from cluster.telemetry.event_types.traffic import KIND_USER_NODES
 lazy from cluster.telemetry.events import LabOpened
@@ -113,30 +112,21 @@ def _open_seed(ctx: click.Context, seed: str) -> DebugInput:
     for option in {"--for", "--rerun", "--test"}.intersection(list_given_options(ctx, allowed=("target",))):
         print_error(f"{option}: ignored, because it does not apply to a seed", GOOD)
     options = ctx.params
-    template = build_template(
-        nodes=options["nodes"],
+    template, lines = build_template(
+        nodes=given_or_none(ctx, "nodes"),
         steps=options["steps"],
         faults=options["faults"] or ("none" if options["calm"] else None),
         bugs=options["bugs"],
         calm=options["calm"],
         tuning=options["tuning"],
         gossip_checks=options["gossip_checks"],
-        has_script=bool(options["script"]),
+        script=read_script(options["script"]) if options["script"] else None,
+        zones=options["zones"],
         keep_going=options["keep_going"],
     )
     setup = msgspec.structs.replace(template, seed=int(seed), clients=options["clients"])
-    setup, lines = _add_script(setup, options["script"])
     check_setup(setup)
     return DebugInput(Debugger(fit_step_limit(setup, lines), write_output), f"seed {seed}", script=lines)
-
-
-def _add_script(setup: Setup, path: str) -> tuple[Setup, list[ScriptLine]]:
-    """Return the setup with the script at `path`, if there is one, and the script's lines."""
-    if not path:
-        return setup, []
-    name, text = read_script(path)
-    lines = parse_simulated_script(text, name, setup.members)
-    return msgspec.structs.replace(setup, script=encode_script(lines)), lines
 
 
 # ---- recordings -----------------------------------------------------------------------------------------------------

@@ -12,7 +12,7 @@ from tui.cli.bug_list import break_option
 from tui.cli.completers import complete, list_faults
 from tui.cli.own.options import invariant_option, watch_option
 from tui.cli.share_options import NETWORK_PARAMETERS, share_options
-from tui.option_types import Duration, keep_going_option, list_given_options, log_test_option, set_option
+from tui.option_types import Duration, keep_going_option, list_given_options, log_test_option, set_option, zones_option
 
 COMMANDS_HELP = """\
   to TARGET              Go to a step (877), message (m906), time (1.2s),
@@ -107,6 +107,7 @@ _OPTIONS: tuple[Callable[[Any], Any], ...] = (
     ),
     break_option,
     set_option,
+    zones_option,
     click.option(
         "--gossip", "gossip_checks", is_flag=True, help="Check the gossip invariants, as `sim --gossip` does."
     ),

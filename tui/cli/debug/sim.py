@@ -17,17 +17,13 @@ from pathlib import Path
 from typing import Any
 
 import click
-import msgspec
 
 from cluster.commands.dialect import LabKind
-from cluster.commands.script import ScriptLine
 from cluster.commands.tuning import TuningChange
 from cluster.commands.verbs import list_random_kinds
 from cluster.core.errors import UsageError
-from cluster.core.types import NodeId
 from cluster.runtime.garbage_collection import imports_without_gc
 from cluster.runtime.platform.system import usable_core_count
-from cluster.sim.scripting.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.setup import FAULTS, STEPS_DEFAULT, display_fault_kind
 from cluster.sim.sweep.options import build_template
 from cluster.sim.sweep.options import parse_fault_kinds as parse_fault_kinds
@@ -43,7 +39,16 @@ from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own import own
 from tui.cli.own.examples import SERVER_NAMES
 from tui.cli.own.options import SERVER_OPTIONS, ProgramCommand, invariant_option, watch_option
-from tui.option_types import Duration, NumberRange, keep_going_option, list_given_options, reject_options, set_option
+from tui.option_types import (
+    Duration,
+    NumberRange,
+    given_or_none,
+    keep_going_option,
+    list_given_options,
+    reject_options,
+    set_option,
+    zones_option,
+)
 lazy from tui.cli.debug.sim_repro import replay_repro  # a sweep starts faster without it
 
 EPILOG = """\b
@@ -52,6 +57,7 @@ Examples:
   faultline sim --seeds 0..1999 --jobs 8     2,000 seeds on eight cores
   faultline sim --break ack_before_fsync     inject a bug and detect it
   faultline sim --gossip --set fanout=1      test gossip with other settings
+  faultline sim --zones three-regions        nodes and clients far apart
   faultline sim --script faults.txt          run a script on 100 seeds
   faultline sim --script faults.txt --calm   on a fast network and disks
   faultline sim --repro repro-17.json        replay a saved failure
@@ -89,12 +95,12 @@ _PROGRAM_OPTIONS = {
     "init_timeout": "Virtual time for a server to become ready.  [default: as in FILE.toml, or 30s]",
 }
 _SEARCH_OPTIONS = ("explore", "known", "effort", "no_shrink", "details", "pdb", "runtime", "watches", "invariants")
-_BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "keep_going")
+_BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "zones", "keep_going")
 _OPTION_GROUPS = {
     "Common options": "--nodes --seeds --explore --faults --script --calm --jobs --runtime --details --json",
     "Failures": "--repro --known --out --page --stop --effort --no-shrink --pdb",
     "Real servers": "--param --init-timeout --log-dir",
-    "Built-in cluster": "--break --steps --gossip --set --keep-going",
+    "Built-in cluster": "--break --steps --gossip --set --zones --keep-going",
     "Workload of a PROGRAM": "--workload --for --rate --clients --topology --key-count --max-txn-length "
     "--max-writes-per-key",
     "Checks of a PROGRAM": "--watch --invariant --consistency --availability --leader --strict",
@@ -196,6 +202,7 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
     "Enabled automatically when you inject a gossip or failure detector bug.",
 )
 @set_option
+@zones_option
 @keep_going_option
 @click.option(
     "--jobs",
@@ -269,7 +276,6 @@ def command(
     ctx: click.Context,
     /,
     program: tuple[str, ...],
-    nodes: int,
     seeds: tuple[int, int],
     steps: int | None,
     faults: str | None,
@@ -278,6 +284,7 @@ def command(
     bugs: tuple[str, ...],
     gossip_checks: bool,
     tuning: tuple[TuningChange, ...],
+    zones: str,
     keep_going: bool,
     jobs: int,
     engine: str,
@@ -322,19 +329,18 @@ def command(
         from cluster.sim.sweep.seeds import sweep  # noqa: PLC0415
         from tui.cli.debug.sim_report import format_sweep_report  # noqa: PLC0415
 
-    template = build_template(
-        nodes=nodes,
+    template, lines = build_template(
+        nodes=given_or_none(ctx, "nodes"),
         steps=steps,
         faults=faults,
         bugs=bugs,
         calm=calm,
         tuning=tuning,
         gossip_checks=gossip_checks,
-        has_script=bool(script),
+        script=read_script(script) if script else None,
+        zones=zones,
         keep_going=keep_going,
     )
-    lines = _load_script(script, template.members) if script else []
-    template = msgspec.structs.replace(template, script=encode_script(lines))
     progress = Progress(seeds[1] - seeds[0] + 1)
     totals = sweep(
         template, *seeds, create_engine(engine, jobs), stop_after=stop_after, progress=progress.show, script=lines
@@ -353,8 +359,3 @@ def command(
         else with_launcher_name(format_sweep_report(report, injected_bugs=template.injected_bugs))
     )
     return int(report.verdict.code)
-
-
-def _load_script(path: str, nodes: tuple[NodeId, ...]) -> list[ScriptLine]:
-    name, text = read_script(path)
-    return parse_simulated_script(text, name, nodes)

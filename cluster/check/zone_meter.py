@@ -1,0 +1,127 @@
+"""Measures what the clients of each zone experience, and knows how long their requests take when nothing is wrong."""
+
+from collections import deque
+from collections.abc import Callable
+from statistics import median_low
+from typing import Final, NamedTuple
+
+from cluster.commands.zones import NO_ZONES
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.telemetry.event_types.service_report import ZoneService
+from cluster.telemetry.events import Event, LabOpened, MembershipReported, PlacesChanged
+from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
+
+# A median covers this many requests. A far zone completes about two writes a second, so it follows a change in 2 s.
+_SAMPLES_MAX: Final = 7
+# An older request says nothing about the present. Even one client in a far zone completes both kinds in this time.
+_SAMPLE_AGE_MAX_US: Final[Micros] = 10 * SECOND
+
+
+class _Sample(NamedTuple):
+    at_us: Micros
+    latency_us: Micros
+
+
+class _ZoneRecord:
+    def __init__(self) -> None:
+        self.clients: set[int] = set()
+        self.node: NodeId = ""
+        self.writes = deque[_Sample](maxlen=_SAMPLES_MAX)
+        self.reads = deque[_Sample](maxlen=_SAMPLES_MAX)
+        self.unserved_since_us: Micros | None = None
+        self.failed_us: Micros = 0
+
+    def forget_latencies(self) -> None:
+        self.writes.clear()
+        self.reads.clear()
+
+
+class ZoneMeter:
+    """Feed it the lab's events, and the history in time order. It does nothing in a cluster without zones.
+
+    `find_client` returns the number of the client that owns a process of the history.
+    """
+
+    def __init__(self, find_client: Callable[[int], int]) -> None:
+        self._find_client = find_client
+        self._zones = NO_ZONES
+        self._voters: tuple[NodeId, ...] = ()
+        self._leader: NodeId = ""  # the node that served the latest request
+        self._invoked_us: dict[int, Micros] = {}  # by process
+        self._records: dict[str, _ZoneRecord] = {}
+
+    def handle_event(self, event: Event) -> None:
+        if isinstance(event, LabOpened):
+            self._voters = event.voters
+        elif isinstance(event, MembershipReported):
+            self._voters = event.membership.voters
+        elif isinstance(event, PlacesChanged) and event.places.zones != self._zones:
+            self._zones = event.places.zones
+            self._records = {name: _ZoneRecord() for name in self._zones.client_zones}
+
+    def predict_latency_us(self, line: HistoryLine) -> Micros:
+        """Return the most that distance adds to this request in a healthy cluster."""
+        if not self._zones:
+            return 0
+        zone = self._zones.zone_of_client(self._find_client(line.process))
+        leader = line.node if _is_served(line) else self._leader
+        if not leader:
+            return self._zones.request_allowance_us
+        latency_us = self._zones.predict_write_us(zone, leader, self._voters)
+        if line.f == "read":  # it may first wait for the round of heartbeats that confirms an earlier read
+            latency_us += self._zones.predict_commit_us(leader, self._voters)
+        return latency_us
+
+    def feed(self, line: HistoryLine) -> None:
+        if not self._zones:
+            return
+        client = self._find_client(line.process)
+        record = self._records[self._zones.zone_of_client(client)]
+        record.clients.add(client)
+        if line.kind == "invoke":
+            self._invoked_us[line.process] = line.at_us
+            if record.unserved_since_us is None:
+                record.unserved_since_us = line.at_us
+            return
+        invoked_us = self._invoked_us.pop(line.process, None)
+        if not _is_served(line):
+            record.failed_us = line.at_us
+            return
+        record.unserved_since_us = None
+        self._leader = line.node
+        if line.node != record.node:  # this request has also searched for the new leader
+            record.node = line.node
+            record.forget_latencies()
+        elif invoked_us is not None:
+            samples = record.reads if line.f == "read" else record.writes
+            samples.append(_Sample(line.at_us, line.at_us - invoked_us))
+
+    def measure(self, now_us: Micros) -> tuple[ZoneService, ...]:
+        return tuple(self._measure_zone(name, record, now_us) for name, record in self._records.items())
+
+    def _measure_zone(self, name: str, record: _ZoneRecord, now_us: Micros) -> ZoneService:
+        since_us = record.unserved_since_us
+        is_waiting = any(self._find_client(process) in record.clients for process in self._invoked_us)
+        if since_us is None:
+            unserved_us = 0
+        elif is_waiting:
+            unserved_us = now_us - since_us
+        else:  # the clients may have been stopped
+            unserved_us = record.failed_us - since_us
+        return ZoneService(
+            zone=name,
+            clients=tuple(sorted(record.clients)),
+            node=record.node,
+            write_us=_find_median_us(record.writes, now_us),
+            read_us=_find_median_us(record.reads, now_us),
+            unserved_us=max(0, unserved_us),
+        )
+
+
+def _is_served(line: HistoryLine) -> bool:
+    return line.kind == "ok" or line.error == NOT_SWAPPED
+
+
+def _find_median_us(samples: deque[_Sample], now_us: Micros) -> Micros | None:
+    recent_us = [sample.latency_us for sample in samples if now_us - sample.at_us <= _SAMPLE_AGE_MAX_US]
+    return median_low(recent_us) if recent_us else None
