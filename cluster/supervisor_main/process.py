@@ -41,7 +41,7 @@ from cluster.lab.supervisor.executor import CommandExecutor
 from cluster.lab.supervisor.lab import Lab
 from cluster.lab.supervisor.launcher import LabResources
 from cluster.lab.supervisor.output_files import OutputFiles
-from cluster.lab.supervisor.profiles import check_spec, voters_of
+from cluster.lab.supervisor.profiles import check_spec, count_clients, voters_of
 from cluster.lab.supervisor.shutdown import end_lab
 from cluster.processes import ports, rundir
 from cluster.processes.accounts import create_shared_dir
@@ -109,7 +109,8 @@ def _check_resource_limits(spec: LabSpec) -> None:
     """Check that the limits on open files and processes are high enough for the lab."""
     # The supervisor has one connection per node. A voter has two per other voter, plus those of its workload clients.
     files = 24 + max(spec.nodes, 2 * len(voters_of(spec)))
-    threads = THREADS_PER_NODE * spec.nodes + spec.clients
+    files += 2 * (count_clients(spec) - spec.clients)  # the further clients of a lab with zones
+    threads = THREADS_PER_NODE * spec.nodes + count_clients(spec)
     if spec.user_nodes is not None:  # the router has four pipe ends and a log per node
         files = 24 + 6 * spec.nodes
         threads = spec.nodes + 2

@@ -10,10 +10,13 @@ name. A `request` field is a number that matches a response to its request.
 import msgspec
 from msgspec.structs import asdict, replace
 
+from cluster.commands.places import Places
+from cluster.commands.zones import Zones
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.types import Micros, NodeId
+from cluster.faults.client_links import ClientRoute
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.events import Event, NodeEvent, ProcessDelayed
 from cluster.telemetry.history.history_line import HistoryLine
@@ -64,6 +67,12 @@ class SetTuning(msgspec.Struct, frozen=True, array_like=True, tag="set-tuning"):
         gossip = {name: value for name, value in asdict(self.gossip).items() if name in self.attributes}
         detect = {name: value for name, value in asdict(self.detect).items() if name in self.attributes}
         return replace(policy, gossip=replace(policy.gossip, **gossip), detect=replace(policy.detect, **detect))
+
+
+class SetPlaces(msgspec.Struct, frozen=True, array_like=True, tag="set-places"):
+    """Replaces the zones, from which a node takes its distances, and the nodes' own settings."""
+
+    places: Places
 
 
 class SetTracing(msgspec.Struct, frozen=True, array_like=True, tag="record"):
@@ -173,6 +182,13 @@ class SetRate(msgspec.Struct, frozen=True, array_like=True, tag="rate"):
     rate: float
 
 
+class SetClientRoutes(msgspec.Struct, frozen=True, array_like=True, tag="routes"):
+    """Replaces the zones, and the route from each of them to each node. A lab without zones never sends this."""
+
+    zones: Zones
+    routes: dict[str, dict[NodeId, ClientRoute]]
+
+
 class VerifyAckedWrites(msgspec.Struct, frozen=True, array_like=True, tag="count"):
     """Requests that a workload client verify all its acknowledged writes and respond with `AckedWritesResult`."""
 
@@ -196,7 +212,8 @@ class AckedWritesResult(msgspec.Struct, frozen=True, array_like=True, tag="count
 class RunOperation(msgspec.Struct, frozen=True, array_like=True, tag="once"):
     """Requests that a workload client run an operator's `put` or `get`, retrying for up to `within_us`.
 
-    `mode` is the consistency of a `get`, such as "linearizable".
+    `mode` is the consistency of a `get`, such as "linearizable". A `get` with a `node` is sent only to that node, once.
+    `zone` is where the operation comes from, or "" in a lab without zones.
     """
 
     request: int
@@ -205,6 +222,8 @@ class RunOperation(msgspec.Struct, frozen=True, array_like=True, tag="once"):
     value: str
     mode: str
     within_us: Micros = 4_000_000
+    node: NodeId = ""
+    zone: str = ""
 
 
 class OperationResult(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
@@ -214,6 +233,7 @@ class OperationResult(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
     outcome: str
     text: str
     value: str | None = None  # read by a `get`
+    revision: int = 0  # of the store that served the operation
 
 
 class HistoryBatch(msgspec.Struct, frozen=True, array_like=True, tag="hist"):
@@ -276,6 +296,7 @@ ControlMessage = (
     | SetFaultPlan
     | SetRaftPolicy
     | SetTuning
+    | SetPlaces
     | SetTracing
     | SetBreakpoints
     | ResumeNodes
@@ -287,6 +308,7 @@ ControlMessage = (
     | FaultApplied
     | NodeResponse
     | SetRate
+    | SetClientRoutes
     | VerifyAckedWrites
     | AckedWritesResult
     | RunOperation

@@ -8,6 +8,8 @@ Where a field has `name=`, that name appears only in the serialized form. Python
 
 import msgspec
 
+from cluster.commands.places import NO_PLACES, Places
+from cluster.commands.zones import NO_ZONES, Zones
 from cluster.core.policy import ClientPolicy, Policy
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
@@ -23,7 +25,7 @@ class NodeSpec(msgspec.Struct, frozen=True):
     # Every node -> its port on 127.0.0.1 (TCP: peers and clients; UDP: gossip).
     ports: dict[NodeId, int] = msgspec.field(name="members")
     voters: tuple[NodeId, ...]
-    policy: Policy
+    policy: Policy  # without the node's own settings, which are in `places`
     secret: bytes
     data_dir: str  # this node's own directory
     control_path: str  # the supervisor's Unix socket
@@ -36,6 +38,7 @@ class NodeSpec(msgspec.Struct, frozen=True):
     reports_heartbeats: bool = False  # fill `NodeState.heartbeats`, which only the φ chart needs
     # The nodes to leave out of gossip. They keep their ports, because an outdated Raft configuration can name them.
     forgotten: tuple[NodeId, ...] = ()
+    places: Places = NO_PLACES
 
 
 class WorkloadSpec(msgspec.Struct, frozen=True):
@@ -119,7 +122,7 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     # The cluster's first voters, from an existing data directory.
     initial_voters: tuple[NodeId, ...] = msgspec.field(default=(), name="founders")
     seed: int | None = None  # None: random; 0 is a valid seed
-    profile: str = "demo"  # "demo" | "lan" | "wan"
+    profile: str = ""  # "demo" | "lan" | "wan"; "": the one that suits `zones`, which is "demo" if there are none
     policy: Policy | None = None  # overrides the profile's policy
     # The bugs to inject, each named after the policy field that enables it.
     injected_bugs: tuple[str, ...] = msgspec.field(default=(), name="mistakes")
@@ -130,7 +133,7 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     data_dir: str = ""  # persistent node directories; "": temporary, in the run directory
     base_port: int = 0  # nodes use this port and the following; 0: free ones
     workload_rate: float = 40.0  # operations per second of all clients together
-    clients: int = 4
+    clients: int = 4  # a lab with zones has more: see `profiles.count_clients`
     run_base: str = ""  # where run directories are made; "": the user's runtime directory
     preloads: tuple[str, ...] = ("cluster.lab.node.process", "cluster.lab.workload.process")  # imported before forking
     # Record the debugger's trace from startup, as the command `messages on` does.
@@ -143,6 +146,7 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     # Trace for the dashboard's `W` key, unless the lab is large or busy. Unlike `tracing`, this is not recorded.
     rolling_trace: bool = False
     resends_commands: bool = True  # resend a `put` or `get` after an attempt whose outcome is unknown
+    zones: Zones = NO_ZONES  # if there are any, each node is in one
 
 
 class StartupSucceeded(msgspec.Struct, frozen=True, array_like=True, tag="opened"):

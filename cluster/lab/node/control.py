@@ -36,6 +36,7 @@ from cluster.telemetry.control import (
     ResumeNodes,
     SetBreakpoints,
     SetFaultPlan,
+    SetPlaces,
     SetRaftPolicy,
     SetTracing,
     SetTuning,
@@ -44,7 +45,15 @@ from cluster.telemetry.control import (
 from cluster.telemetry.events import NodeEvent, NodeState, TelemetryLost
 
 MessageToNode = (
-    SetFaultPlan | SetRaftPolicy | SetTuning | SetTracing | SetBreakpoints | ResumeNodes | NodeRequest | MembersChanged
+    SetFaultPlan
+    | SetRaftPolicy
+    | SetTuning
+    | SetPlaces
+    | SetTracing
+    | SetBreakpoints
+    | ResumeNodes
+    | NodeRequest
+    | MembersChanged
 )
 QUEUED_EVENTS_MAX: Final = 4_096
 EVENTS_PER_BATCH_MAX: Final = 256  # events per message to the supervisor

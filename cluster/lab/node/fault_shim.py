@@ -1,4 +1,4 @@
-"""Applies the fault plan to a node's incoming and outgoing messages.
+"""Applies the fault plan, and the distances between zones, to a node's incoming and outgoing messages.
 
 The shim sits between the transport and the sockets, so network faults need no firewall rules or privileges. It reads no
 clock: the caller supplies the time.
@@ -6,14 +6,17 @@ clock: the caller supplies the time.
 Invariants:
 - A partition is enforced at both ends, and again when a delayed message is released. Other faults apply at the sender.
 - The delay queue is limited in messages and bytes. Overflow is dropped and counted like any other loss.
-- When a link is healed, its delayed messages are released immediately, in the order in which they were sent.
+- When a link is healed, its delayed messages are released as soon as the distance allows, in the order in which they
+  were sent.
+- Distance alone never reorders a link, even if it shrinks, and is never reported as the effect of a fault.
 """
 
 import heapq
 from collections import defaultdict
 from collections.abc import Callable, Iterable
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
+from cluster.commands.zones import Zones
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.faults.bandwidth import Throttle
 from cluster.faults.effects import DISK
@@ -28,6 +31,15 @@ DropCallback = Callable[[NodeId, NodeId, Any, str, int], None]
 DuplicateCallback = Callable[[NodeId, bytes], None]
 
 
+class _DelayedMessage(NamedTuple):
+    due_us: Micros
+    sequence: int
+    earliest_us: Micros  # when the message would be due without faults
+    to: NodeId
+    data: bytes
+    deliver: Deliver
+
+
 class FaultShim:
     """Drops, delays, duplicates and throttles messages between a node and its sockets.
 
@@ -37,7 +49,7 @@ class FaultShim:
         on_drop: An optional callback for each dropped message.
         on_duplicate: An optional callback for each duplicated message.
         on_effect: An optional callback for the first effect of each plan on a link or the disk, as (node, target).
-        has_outgoing_faults: Whether any outgoing link has a fault. If not, callers may bypass `send`.
+        affects_outgoing: Whether any outgoing link has a fault or a distance. If not, callers may bypass `send`.
     """
 
     def __init__(self, node: NodeId, rng: Rng) -> None:
@@ -50,11 +62,13 @@ class FaultShim:
         self.on_effect: Callable[[NodeId, NodeId], None] | None = None
         self._reported_effects: set[tuple[NodeId, NodeId]] = set()
         self._rng = rng
-        self.has_outgoing_faults = False
+        self.affects_outgoing = False
+        self._distances_us: dict[NodeId, Micros] = {}  # one way, to each node in another zone
+        self._earliest_us: dict[NodeId, Micros] = {}  # of the newest message to each of those
         self._outgoing_faults: dict[NodeId, LinkFault] = {}
         self._blocked_sources: dict[NodeId, int] = {}  # source -> fault id
         self._throttles: defaultdict[NodeId, Throttle] = defaultdict(Throttle)
-        self._delayed_messages: list[tuple[Micros, int, NodeId, bytes, Deliver]] = []
+        self._delayed_messages: list[_DelayedMessage] = []
         self._delayed_bytes = 0
         self._last_sequence = 0
 
@@ -65,7 +79,7 @@ class FaultShim:
         self.version = plan.version
         self._reported_effects.clear()
         self._outgoing_faults = {link.target: link for link in plan.links if link.source == self.node}
-        self.has_outgoing_faults = bool(self._outgoing_faults)
+        self.affects_outgoing = bool(self._outgoing_faults or self._distances_us)
         self._blocked_sources = {
             link.source: link.fault_id for link in plan.links if link.target == self.node and link.cut
         }
@@ -75,11 +89,18 @@ class FaultShim:
         self._release_healed_links(now_us)
         return True
 
+    def set_zones(self, zones: Zones) -> None:
+        """Take the distances from `zones`. Messages in flight keep their arrival times."""
+        own_zone = zones.zone_of(self.node)
+        far_nodes = [node for node in zones.nodes if zones.zone_of(node) != own_zone]
+        self._distances_us = {node: zones.one_way_us(self.node, node) for node in far_nodes}
+        self.affects_outgoing = bool(self._outgoing_faults or self._distances_us)
+
     def send(self, to: NodeId, data: bytes, deliver: Deliver, now_us: Micros) -> None:
         """Deliver, delay, duplicate or drop one outgoing message."""
         fault = self._outgoing_faults.get(to)
         if fault is None:
-            deliver(to, data)
+            self._deliver_after(0, to, data, deliver, now_us)
             return
         delays_us = decide(fault, len(data), self._rng).delays_us
         if delays_us != PASS.delays_us or fault.bytes_per_s:
@@ -92,10 +113,8 @@ class FaultShim:
             wait_us = self._throttles[to].admit(len(data), fault.bytes_per_s, now_us)
             if wait_us is None:
                 self._drop(to, data, "throttle", fault.fault_id)
-            elif delay_us + wait_us == 0:
-                deliver(to, data)
             else:
-                self._delay_message(now_us + delay_us + wait_us, to, data, deliver)
+                self._deliver_after(delay_us + wait_us, to, data, deliver, now_us)
 
     def admits(self, source: NodeId, count: int = 1) -> bool:
         """Return whether messages from `source` are allowed in. If not, record `count` messages as dropped."""
@@ -123,12 +142,12 @@ class FaultShim:
 
     def due_us(self) -> Micros | None:
         """Return when the next delayed message is due, or None."""
-        return self._delayed_messages[0][0] if self._delayed_messages else None
+        return self._delayed_messages[0].due_us if self._delayed_messages else None
 
     def release(self, now_us: Micros) -> None:
         """Deliver the delayed messages that are due, and drop those whose link is now partitioned."""
-        while self._delayed_messages and self._delayed_messages[0][0] <= now_us:
-            _, _, to, data, deliver = heapq.heappop(self._delayed_messages)
+        while self._delayed_messages and self._delayed_messages[0].due_us <= now_us:
+            _, _, _, to, data, deliver = heapq.heappop(self._delayed_messages)
             self._delayed_bytes -= len(data)
             fault = self._outgoing_faults.get(to)
             if fault is not None and fault.cut:
@@ -152,18 +171,25 @@ class FaultShim:
         fault = self._outgoing_faults.get(peer)
         return fault.bytes_per_s if fault else 0
 
-    def _delay_message(self, due_us: Micros, to: NodeId, data: bytes, deliver: Deliver) -> None:
+    def _deliver_after(self, fault_delay_us: Micros, to: NodeId, data: bytes, deliver: Deliver, now_us: Micros) -> None:
+        earliest_us = now_us
+        if to in self._distances_us:
+            earliest_us = max(now_us + self._distances_us[to], self._earliest_us.get(to, 0))
+            self._earliest_us[to] = earliest_us
+        elif not fault_delay_us:
+            deliver(to, data)
+            return
         if len(self._delayed_messages) >= DELAYED_MESSAGES_MAX or self._delayed_bytes + len(data) > DELAYED_BYTES_MAX:
             self._drop(to, data, "throttle", 0)
             return
         self._last_sequence += 1
         self._delayed_bytes += len(data)
-        heapq.heappush(self._delayed_messages, (due_us, self._last_sequence, to, data, deliver))
+        message = _DelayedMessage(earliest_us + fault_delay_us, self._last_sequence, earliest_us, to, data, deliver)
+        heapq.heappush(self._delayed_messages, message)
 
     def _release_healed_links(self, now_us: Micros) -> None:
-        """Make the delayed messages of healed links due now."""
-        if self._delayed_messages:
-            self._delayed_messages = sorted(
-                (item if item[2] in self._outgoing_faults else (now_us, *item[1:]) for item in self._delayed_messages),
-                key=lambda item: item[:2],
-            )
+        """Take the delay of faults off the messages on healed links."""
+        for index, message in enumerate(self._delayed_messages):
+            if message.to not in self._outgoing_faults:
+                self._delayed_messages[index] = message._replace(due_us=max(now_us, message.earliest_us))
+        heapq.heapify(self._delayed_messages)

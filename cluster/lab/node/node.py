@@ -21,9 +21,10 @@ import msgspec
 
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us as true_us
+from cluster.commands.places import Places
 from cluster.commands.tuning import Tuning
 from cluster.core.errors import CorruptLog, NewerFormat
-from cluster.core.policy import RaftPolicy
+from cluster.core.policy import Policy
 from cluster.core.replica import Replica
 from cluster.core.types import NodeId
 from cluster.debugger.built_in.breakpoints import parse_breakpoints
@@ -44,6 +45,7 @@ from cluster.telemetry.control import (
     ResumeNodes,
     SetBreakpoints,
     SetFaultPlan,
+    SetPlaces,
     SetRaftPolicy,
     SetTracing,
     SetTuning,
@@ -68,7 +70,11 @@ class Node:
         # Seeded, so that election timeouts and gossip partners are reproducible. Never used for secrets.
         self._rng = random.Random(f"{spec.seed}/{spec.node}/{spec.epoch}")
         self._plan = spec.plan
-        self._policy = spec.policy
+        self._shared_policy = spec.policy
+        self._places = spec.places
+        self._policy = spec.places.policy_of(spec.node, spec.policy)
+        self._shim = FaultShim(spec.node, self._rng)
+        self._shim.set_zones(spec.places.zones)
         self._members = dict(spec.ports)
         self._forgotten = spec.forgotten
         self._is_recording = spec.tracing
@@ -111,7 +117,7 @@ class Node:
         self._lab_clock = lab_clock = _open_lab_clock(spec)
         segments = SegmentedLog(Path(spec.data_dir))
         recovered = segments.recovered
-        shim = FaultShim(spec.node, self._rng)
+        shim = self._shim
         shim.on_effect = self._control.report_fault_applied
         replica = self._build_replica(recovered)
         self._driver = driver = Driver(
@@ -208,9 +214,11 @@ class Node:
         if isinstance(message, SetFaultPlan):
             self._set_plan(message.plan)
         elif isinstance(message, SetRaftPolicy):
-            self._set_raft_policy(message.raft)
+            self._set_shared_policy(msgspec.structs.replace(self._shared_policy, raft=message.raft))
         elif isinstance(message, SetTuning):
-            self._tune(message)
+            self._set_shared_policy(message.apply_to(self._shared_policy))
+        elif isinstance(message, SetPlaces):
+            self._set_places(message.places)
         elif isinstance(message, SetTracing):
             self._set_recording(on=message.on)
         elif isinstance(message, SetBreakpoints):
@@ -232,17 +240,25 @@ class Node:
         if self._driver is not None and self._driver.started:
             self._driver.apply_fault_plan(plan)
 
-    def _set_raft_policy(self, raft: RaftPolicy) -> None:
-        self._policy = msgspec.structs.replace(self._policy, raft=raft)
-        if self._driver is not None:
-            self._driver.set_raft_policy(raft)
+    def _set_shared_policy(self, policy: Policy) -> None:
+        self._shared_policy = policy
+        self._update_policy()
 
-    def _tune(self, message: SetTuning) -> None:
-        """Change gossip and failure detector settings. A node that is still starting builds its replica with them."""
-        policy = message.apply_to(self._policy)
-        if policy != self._policy and self._driver is not None:
-            self._driver.set_gossip_and_detector_policies(policy)
-        self._policy = policy
+    def _set_places(self, places: Places) -> None:
+        self._places = places
+        self._shim.set_zones(places.zones)
+        self._update_policy()
+
+    def _update_policy(self) -> None:
+        """Apply the shared and the node's own settings. A node that is still starting builds its replica with them."""
+        old = self._policy
+        self._policy = new = self._places.policy_of(self.spec.node, self._shared_policy)
+        if self._driver is None:
+            return
+        if new.raft != old.raft:
+            self._driver.set_raft_policy(new.raft)
+        if (new.gossip, new.detect) != (old.gossip, old.detect):
+            self._driver.set_gossip_and_detector_policies(new)
 
     def _set_recording(self, *, on: bool) -> None:
         """Start or stop recording the debugger's trace. Repeating the current setting has no effect."""

@@ -114,7 +114,7 @@ class Transport:
         if self._last_encoded is None or self._last_encoded[0] is not message:
             self._last_encoded = message, self.codec.encode(message)
         self.sent += 1
-        if self._shim.has_outgoing_faults:
+        if self._shim.affects_outgoing:
             self._shim.send(to, self._last_encoded[1], self._queue, now_us)
         else:
             self._queue(to, self._last_encoded[1])

@@ -81,6 +81,7 @@ class BuiltInCheckers(Checkers):
 
     def handle_event(self, event: Event) -> None:
         """Feed an event to the invariant monitors."""
+        self.stats.service.zones.handle_event(event)
         if isinstance(event, ProcessChanged) and event.state == "down" and not is_node_id(event.node):
             self._client_exits.append(event)
         if self._monitors.feed(event):

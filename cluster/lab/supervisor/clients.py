@@ -7,9 +7,11 @@ import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 
+from msgspec.structs import replace
+
 from cluster.clock.lab_clock import LabClock
 from cluster.core.errors import ProtocolError
-from cluster.core.types import SECOND
+from cluster.core.types import SECOND, Micros
 from cluster.lab.supervisor.control_connection import ControlConnection
 from cluster.telemetry.control import (
     AckedWritesResult,
@@ -18,6 +20,7 @@ from cluster.telemetry.control import (
     MembersChanged,
     OperationResult,
     RunOperation,
+    SetClientRoutes,
     SetRate,
     VerifyAckedWrites,
 )
@@ -44,17 +47,14 @@ class ClientConnection:
         response = await self._request(lambda number: VerifyAckedWrites(number), timeout_s)
         return response if isinstance(response, AckedWritesResult) else None
 
-    async def run_operation(
-        self, verb: str, key: str, value: str, mode: str, timeout_s: float
-    ) -> OperationResult | None:
-        """Make the client run one `put` or `get` within `timeout_s`. Return None if the client does not reply.
+    async def run_operation(self, operation: RunOperation, allowance_us: Micros) -> OperationResult | None:
+        """Make the client run one `put` or `get`. Return None if the client does not reply.
 
-        `mode` is the consistency of a `get`, such as "linearizable".
+        `allowance_us` is the time that distance can add to one request.
         """
-        within_us = round(timeout_s * 1e6)
-        response = await self._request(
-            lambda number: RunOperation(number, verb, key, value, mode, within_us), timeout_s + _RESPONSE_MARGIN_S
-        )
+        # The last attempt can begin at the deadline, and a write may first have to open a session.
+        timeout_s = (operation.within_us + 2 * allowance_us) / SECOND + _RESPONSE_MARGIN_S
+        response = await self._request(lambda number: replace(operation, request=number), timeout_s)
         return response if isinstance(response, OperationResult) else None
 
     async def _request(
@@ -96,7 +96,7 @@ class ClientConnection:
 
 
 class WorkloadClients:
-    """The connected workload clients by name. `set_rate` and `set_members` also apply to clients that connect later."""
+    """The connected workload clients by name. The rate, members and routes also reach clients that connect later."""
 
     def __init__(
         self,
@@ -111,12 +111,15 @@ class WorkloadClients:
         self._waiters: list[asyncio.Future[None]] = []  # callers of `wait_for_client` that wait for the first client
         self.rate_per_client = 0.0
         self._members: MembersChanged | None = None
+        self._routes: SetClientRoutes | None = None
 
     def register(self, connection: ControlConnection, name: str) -> ClientConnection:
         """Register a client. Raise `ProtocolError` if one with this name is already connected."""
         if name in self.connected:
             raise ProtocolError(f"client {name} is already connected")
         client = self.connected[name] = ClientConnection(self, connection, name)
+        if self._routes is not None:  # before the rate, which starts the client
+            client.send(self._routes)
         client.send(SetRate(self.rate_per_client))
         if self._members is not None:
             client.send(self._members)
@@ -153,6 +156,13 @@ class WorkloadClients:
         self._members = members
         for client in self.connected.values():
             client.send(members)
+
+    def set_routes(self, routes: SetClientRoutes) -> None:
+        if routes == self._routes:
+            return
+        self._routes = routes
+        for client in self.connected.values():
+            client.send(routes)
 
     def close(self) -> None:
         for client in self.connected.values():

@@ -16,18 +16,20 @@ from typing import Any
 from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.commands.grammar import parse
+from cluster.commands.places import PlacesCommand
 from cluster.commands.roster import Roster
 from cluster.commands.settings import describe_next_start
 from cluster.commands.verbs.lab_time import pace_text
 from cluster.core.effects import TIMEOUT
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.core.types import NODES_MAX, SECOND, NodeId
+from cluster.core.types import NODES_MAX, SECOND, Micros, NodeId
 from cluster.lab.supervisor.expectations import Expectations
 from cluster.lab.supervisor.lab import Lab
 from cluster.lab.supervisor.leader_requests import LeaderRequests
 from cluster.lab.supervisor.repetition import repeat
 from cluster.scripts import preconditions
 from cluster.scripts.results import repetition_client_name
+from cluster.telemetry.control import OperationResult, RunOperation
 from cluster.telemetry.event_types.command_outcome import CommandFailed, CommandOutcome, CommandResult, classify_error
 from cluster.telemetry.events import CommandDone, FreezeChanged, KeepRunningEnabled
 from cluster.telemetry.leader_request import COMMAND_TIMEOUT_US
@@ -128,7 +130,7 @@ class CommandExecutor:
     def _repair(self, command: model.Repair, roster: Roster, issuer: str) -> str:
         table = self._lab.fault_table
         match command:
-            case model.Undo():  # reverts the issuer's newest fault or `tune` command, whichever came later
+            case model.Undo():  # reverts the issuer's newest fault or change of a setting, whichever came later
                 newest = table.newest_of(issuer)
                 tuned_us = self._lab.tuner.last_tuned_us(issuer)
                 if tuned_us is not None and (newest is None or newest.began_us <= tuned_us):
@@ -228,7 +230,7 @@ class CommandExecutor:
 
     def _add_members(self, add: model.Add, issuer: str) -> ResponseOrPending:
         self._check_slow_command_allowed()
-        self._add_missing_nodes(add.nodes)  # at once, because the next line may name the new node
+        self._add_missing_nodes(add, add.nodes)  # at once, because the next line may name the new node
         return self._leader_requests.execute(add)
 
     def _remove_members(self, remove: model.Remove, issuer: str) -> ResponseOrPending:
@@ -238,7 +240,7 @@ class CommandExecutor:
     def _replace_members(self, change: model.Replace, issuer: str) -> ResponseOrPending:
         preconditions.check_replace(change, self._lab.event_hub.view)
         self._check_slow_command_allowed()
-        self._add_missing_nodes((change.node,))
+        self._add_missing_nodes(change, (change.node,))
         return self._leader_requests.execute(change)
 
     def _check_slow_command_allowed(self) -> None:
@@ -251,11 +253,12 @@ class CommandExecutor:
         if self._lab.fault_table.frozen:
             raise UsageError("the lab is frozen: run 'resume' first")
 
-    def _add_missing_nodes(self, nodes: tuple[NodeId, ...]) -> None:
-        """Start the nodes that the lab does not have yet."""
+    def _add_missing_nodes(self, command: model.Add | model.Replace, nodes: tuple[NodeId, ...]) -> None:
+        """Give the command's `nodes` a zone, and start those that the lab does not have yet."""
         new = [node for node in nodes if node not in self._lab.launcher.nodes]
         if len(self._lab.launcher.nodes) + len(new) > NODES_MAX:
             raise UsageError(f"a lab can have at most {NODES_MAX} nodes")
+        self._lab.tuner.place_members(command, build_roster(self._lab.event_hub.view))
         for node in new:
             try:
                 self._lab.add_node(node)
@@ -289,29 +292,48 @@ class CommandExecutor:
         return f"forgot {', '.join(forget.targets)}: removed from gossip"
 
     def _put(self, put: model.Put, issuer: str) -> ResponseOrPending:
-        return self._run_client_operation("put", put.key, put.value, "")
+        self._check_slow_command_allowed()
+        zone = put.zone or self._lab.launcher.places.zones.zone_of_client(1)
+        operation = RunOperation(0, "put", put.key, put.value, "", COMMAND_TIMEOUT_US, zone=zone)
+        client_index = len(self._pending_commands)
+
+        async def write() -> str:
+            result = await self._run_client_operation(operation, client_index)
+            self._lab.checkers.stats.notify_write_acked(now_us())
+            self._lab.acked_puts.record(put.key, put.value, result.revision, self._lab_now_us())
+            return result.text
+
+        return write()
 
     def _get(self, get: model.Get, issuer: str) -> ResponseOrPending:
-        return self._run_client_operation("get", get.key, "", get.mode)
-
-    def _run_client_operation(self, verb: str, key: str, value: str, mode: str) -> ResponseOrPending:
         self._check_slow_command_allowed()
-        number = len(self._pending_commands)
+        zones = self._lab.launcher.places.zones
+        zone = get.zone or zones.zone_of(get.node) or zones.zone_of_client(1)
+        operation = RunOperation(0, "get", get.key, "", get.mode, COMMAND_TIMEOUT_US, get.node, zone)
+        client_index = len(self._pending_commands)
+        sent_us = self._lab_now_us()
 
-        async def operate() -> CommandResult:
-            client = await self._lab.clients.wait_for_client(number, _OPERATION_TIMEOUT_S)
-            if client is None:
-                raise CommandFailed("no workload client is connected")
-            result = await client.run_operation(verb, key, value, mode, _OPERATION_TIMEOUT_S)
-            if result is None:
-                raise CommandFailed(f"no response within {_OPERATION_TIMEOUT_S:g} s; the outcome is unknown")
-            if result.outcome != "ok":
-                raise CommandFailed(f"{result.outcome}: {result.text}")
-            if verb == "put":
-                self._lab.checkers.stats.notify_write_acked(now_us())
-            return CommandResult(CommandOutcome.DONE, result.text, result.value)
+        async def read() -> CommandResult:
+            result = await self._run_client_operation(operation, client_index)
+            label = self._lab.acked_puts.label_read(get.key, result.revision, sent_us)
+            return CommandResult(CommandOutcome.DONE, result.text + label, result.value)
 
-        return operate()
+        return read()
+
+    async def _run_client_operation(self, operation: RunOperation, client_index: int) -> OperationResult:
+        """Return the result of an operation that succeeded, or raise `CommandFailed`."""
+        client = await self._lab.clients.wait_for_client(client_index, _OPERATION_TIMEOUT_S)
+        if client is None:
+            raise CommandFailed("no workload client is connected")
+        result = await client.run_operation(operation, self._lab.launcher.places.zones.request_allowance_us)
+        if result is None:
+            raise CommandFailed(f"no response within {_OPERATION_TIMEOUT_S:g} s; the outcome is unknown")
+        if result.outcome != "ok":
+            raise CommandFailed(result.text if operation.node else f"{result.outcome}: {result.text}")
+        return result
+
+    def _lab_now_us(self) -> Micros:
+        return self._lab.clock.now(now_us())
 
     def _set_workload_rate(self, workload: model.Workload, issuer: str) -> str:
         if workload.rate is None and not self._lab.workload.rate:
@@ -323,6 +345,9 @@ class CommandExecutor:
     def _set_for_next_start(self, command: model.SetSetting, issuer: str) -> str:
         self._lab.tuner.set(command.setting, command.value)
         return describe_next_start(command.setting, command.value)
+
+    def _change_places(self, command: PlacesCommand, issuer: str) -> str:
+        return self._lab.tuner.change_places(command, build_roster(self._lab.event_hub.view), issuer)
 
     def _tune_running_nodes(self, command: model.Tune, issuer: str) -> str:
         return self._lab.tuner.tune(command.changes, issuer) if command.changes else self._lab.tuner.describe()
@@ -349,5 +374,8 @@ _HANDLERS: dict[type, Callable[[CommandExecutor, Any, str], ResponseOrPending]] 
     model.Get: CommandExecutor._get,
     model.Workload: CommandExecutor._set_workload_rate,
     model.SetSetting: CommandExecutor._set_for_next_start,
+    model.SetAtNodes: CommandExecutor._change_places,
+    model.SetRoundTrip: CommandExecutor._change_places,
+    model.PlaceClients: CommandExecutor._change_places,
     model.Tune: CommandExecutor._tune_running_nodes,
 }

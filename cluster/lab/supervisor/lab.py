@@ -15,8 +15,10 @@ from msgspec.structs import replace
 
 from cluster.clock.lab_clock import LabClockWriter
 from cluster.clock.monotonic import now_us
+from cluster.commands.places import warn_of_short_timeout
 from cluster.core.effects import TIMEOUT
 from cluster.core.types import SECOND, NodeId
+from cluster.faults.client_links import find_client_routes
 from cluster.faults.fault_table import FaultTable
 from cluster.lab.supervisor.built_in_checkers import BuiltInCheckers
 from cluster.lab.supervisor.checkers import Checkers
@@ -28,13 +30,26 @@ from cluster.lab.supervisor.fleet import Fleet
 from cluster.lab.supervisor.launcher import LabResources, ProcessLauncher
 from cluster.lab.supervisor.nodes import ConnectedNodes
 from cluster.lab.supervisor.opened_event import build_opened_event
+from cluster.lab.supervisor.profiles import profile_of
 from cluster.lab.supervisor.time_control import TimeControl
 from cluster.lab.supervisor.tuning import Tuner
 from cluster.lab.supervisor.workload import Workload
 from cluster.processes.owner import ProcessOwner
 from cluster.processes.zygote import Report
+from cluster.scripts.stale_reads import AckedPuts
+from cluster.telemetry.control import SetClientRoutes
 from cluster.telemetry.event_types.supervisor_events import STARTED_BY_RESET
-from cluster.telemetry.events import CheckStatusChanged, Event, KeepRunningEnabled, LabOpened, MembershipReported
+from cluster.telemetry.events import (
+    CheckStatusChanged,
+    Event,
+    FaultPlanChanged,
+    KeepRunningEnabled,
+    LabOpened,
+    MembershipReported,
+    NodeAdded,
+    NodeWarning,
+    PlacesChanged,
+)
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.queries.roster import current_members, find_running_leader
 from cluster.telemetry.specs import LabSpec
@@ -75,6 +90,7 @@ class Lab:
         self.rng = random.Random(spec.seed)
         self.clock = LabClockWriter(resources.clock_path)
         self.fault_table = FaultTable()
+        self.acked_puts = AckedPuts()
         self._committed = CommittedProgress(Path(resources.nodes_dir))
         self.fleet = Fleet(children, event_hub, resources.first_epoch)
         self.checkers = checkers = self._create_checkers(record_history)
@@ -114,7 +130,7 @@ class Lab:
             nodes=self.launcher.nodes,
             voters=self.launcher.voters,
             policy=self.launcher.policy,
-            profile=self._spec.profile,
+            profile=profile_of(self._spec),
             previous_commit_index=self._committed.previous.index,
             previous_commit_term=self._committed.previous.term,
             workload_rate=self._spec.workload_rate,
@@ -123,6 +139,11 @@ class Lab:
     def emit_initial_state(self) -> None:
         """Emit `LabOpened` and the initial state, without starting any process."""
         self.event_hub.emit(self._build_opened_event())
+        places = self.launcher.places
+        if places.zones:
+            self.event_hub.emit(PlacesChanged(now_us(), places, "start"))
+        if warning := warn_of_short_timeout(places, self.launcher.policy, self.launcher.voters):
+            self.event_hub.emit(NodeWarning("", now_us(), warning))
         if self.keeps_running:
             self.event_hub.emit(KeepRunningEnabled(now_us()))
         self.injector.publish_plan()
@@ -148,7 +169,17 @@ class Lab:
             for node in self.launcher.forgotten:
                 if node in current_members(self.event_hub.view):
                     self.add_node(node)
+        elif isinstance(event, FaultPlanChanged | PlacesChanged | NodeAdded):
+            self._route_clients()
         self.time.handle_event(event)
+
+    def _route_clients(self) -> None:
+        zones = self.launcher.places.zones
+        if not zones:
+            return
+        plan = self.fault_table.plan()
+        routes = {name: find_client_routes(name, zones, plan, self.launcher.nodes) for name in zones.names}
+        self.clients.set_routes(SetClientRoutes(zones, routes))
 
     def add_node(self, node: NodeId) -> None:
         """Start a new node, to which the active faults also apply.
@@ -173,7 +204,7 @@ class Lab:
         self.launcher.erase_data(node)
 
     async def reset(self, issuer: str) -> bool:
-        """End all faults, revert all `tune` commands, wipe all nodes and restart every process.
+        """End all faults, revert all `tune` and `set … at` commands, wipe all nodes and restart every process.
 
         `issuer` is the name of the client that requested the reset. Return whether a leader was elected in time.
         """
@@ -191,6 +222,7 @@ class Lab:
             self.wipe(node)
         self.tuner.reset(issuer)
         self.launcher.started_bugs.clear()
+        self.acked_puts.clear()
         self.checkers.reset(now_us())
         self.injector.publish_plan()
         for node in self.launcher.nodes:

@@ -13,6 +13,7 @@ from pathlib import Path
 import msgspec
 
 from cluster.clock.monotonic import now_us
+from cluster.commands.places import Places
 from cluster.commands.settings import bugs_in
 from cluster.core.policy import ClientPolicy, Policy
 from cluster.core.types import NodeId
@@ -23,6 +24,7 @@ from cluster.lab.supervisor.event_hub import EventHub
 from cluster.lab.supervisor.fleet import Fleet, Launch
 from cluster.lab.supervisor.nodes import ConnectedNodes
 from cluster.lab.supervisor.profiles import (
+    count_clients,
     nodes_of,
     policy_of,
     state_report_interval_us,
@@ -70,7 +72,8 @@ class ProcessLauncher:
         forgotten: The nodes that `forget` has removed from the lab. They keep their ports, data and epochs.
         voters: The initial voters.
         policy: The protocol settings for processes that start from now on. `Tuner` updates them after a `tune` command.
-        started_bugs: The injected bugs with which a process has started since the last reset.
+        places: The zones and the nodes' own settings, which `Tuner` also updates.
+        started_bugs: The injected bugs with which a process has run since the last reset.
     """
 
     def __init__(
@@ -96,13 +99,14 @@ class ProcessLauncher:
         self.forgotten: tuple[NodeId, ...] = ()
         self.voters = voters_of(spec)
         self.policy: Policy = policy_of(spec)
+        self.places = Places(spec.zones)
         self.started_bugs: set[str] = set()
         self._register_processes()
 
     def _register_processes(self) -> None:
         for node in self.ports:
             self._fleet.register(node, partial(self._build_node_launch, node), is_node=True)
-        for number in range(1, self._spec.clients + 1):
+        for number in range(1, count_clients(self._spec) + 1):
             self._fleet.register(f"c{number}", partial(self._build_client_launch, f"c{number}"), is_node=False)
 
     @property
@@ -172,7 +176,8 @@ class ProcessLauncher:
         return Path(self._resources.nodes_dir) / node
 
     def _build_node_launch(self, node: NodeId, epoch: int) -> Launch:
-        self.started_bugs.update(bugs_in(msgspec.structs.replace(self.policy, client=ClientPolicy())))
+        own_policy = self.places.policy_of(node, self.policy)
+        self.started_bugs.update(bugs_in(msgspec.structs.replace(own_policy, client=ClientPolicy())))
         spec = NodeSpec(
             node=node,
             epoch=epoch,
@@ -189,13 +194,15 @@ class ProcessLauncher:
             tracing=self._connected_nodes.tracing,
             reports_heartbeats=True,
             forgotten=self.forgotten,
+            places=self.places,
         )
         return Launch(self._spec.node_entry, msgspec.msgpack.encode(spec), Path(self._resources.log_dir, f"{node}.log"))
 
     def _policy_for(self, node: NodeId) -> Policy:
         if self._spec.policy is not None or node not in self.voters:
             return self.policy
-        return with_quick_first_election(self.policy, (self.voters.index(node) - self.seed) % len(self.voters))
+        position = (self.voters.index(node) - self.seed) % len(self.voters)
+        return with_quick_first_election(self.policy, position, self.places.zones)
 
     def _build_client_launch(self, client: str, epoch: int) -> Launch:
         self.started_bugs.update(bugs_in(Policy(client=self.policy.client)))
@@ -208,7 +215,7 @@ class ProcessLauncher:
             seed=self.seed * 7_919 + int(client[1:]) + epoch * 131,
             rate=0.0,
             incarnation=epoch,
-            client_count=self._spec.clients,
+            client_count=count_clients(self._spec),
             policy=self.policy.client,
             clock_path=self._resources.clock_path,
             resends_commands=self._spec.resends_commands,

@@ -1,7 +1,7 @@
 """The supervisor's connections to its nodes, which carry commands and control state to them and telemetry back.
 
-The *control state* is the fault plan, the protocol policies, the nodes' addresses, the breakpoints, and whether the
-nodes trace their inputs for the debugger.
+The *control state* is the fault plan, the protocol policies, the nodes' addresses and places, the breakpoints, and
+whether the nodes trace their inputs for the debugger.
 
 Invariants:
 - A node that connects late receives the current control state.
@@ -13,6 +13,7 @@ import asyncio
 from typing import Protocol
 
 from cluster.clock.lab_clock import LabClock
+from cluster.commands.places import Places
 from cluster.commands.tuning import TUNABLE_ATTRIBUTES
 from cluster.core.errors import ProtocolError
 from cluster.core.policy import Policy, RaftPolicy
@@ -30,6 +31,7 @@ from cluster.telemetry.control import (
     ResumeNodes,
     SetBreakpoints,
     SetFaultPlan,
+    SetPlaces,
     SetRaftPolicy,
     SetTracing,
     SetTuning,
@@ -131,6 +133,7 @@ class ConnectedNodes:
         self._plan = FaultPlan()
         self._raft_policy: RaftPolicy | None = None  # None until it is changed at run time
         self._tuning_on_connect: Policy | None = None  # None until the first `tune` or `set`
+        self._places: Places | None = None  # None until they are changed at run time
         self._members: MembersChanged | None = None  # None until the membership changes
         self._breakpoints = SetBreakpoints(())
         self._at_breakpoint: list[NodeConnection] = []
@@ -147,6 +150,8 @@ class ConnectedNodes:
             node.send(SetRaftPolicy(self._raft_policy))
         if (policy := self._tuning_on_connect) is not None:
             node.send(SetTuning(policy.gossip, policy.detect, TUNABLE_ATTRIBUTES))
+        if self._places is not None:
+            node.send(SetPlaces(self._places))
         node.send(SetTracing(self.tracing))
         node.send(self._breakpoints)
         if self._members is not None:
@@ -183,6 +188,10 @@ class ConnectedNodes:
         """Set the gossip and failure detector settings that each node receives when it connects."""
         # A node that was launched before a `tune` command and connects after it would otherwise miss the change.
         self._tuning_on_connect = policy
+
+    def set_places(self, places: Places) -> None:
+        self._places = places
+        self._broadcast(SetPlaces(places))
 
     def set_members(self, members: MembersChanged) -> None:
         """Store the members' addresses and the voters. Send them to connected nodes only if the nodes changed."""

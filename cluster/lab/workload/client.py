@@ -14,6 +14,7 @@ import asyncio
 import random
 from collections.abc import Iterable
 from math import floor
+from typing import NamedTuple
 
 from cluster.check.acked_writes import DurabilityResult, check_acked_writes
 from cluster.clock.monotonic import now_us
@@ -21,6 +22,7 @@ from cluster.core.kv.ops import Cas, Get, Operation, Put, Reply, Scan
 from cluster.core.kv.validation import validation_error
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import Micros, NodeId
+from cluster.lab.workload.client_network import ClientNetwork
 from cluster.lab.workload.control_link import MessageToClient, SupervisorLink
 from cluster.lab.workload.kv_client import KeyValueClient
 from cluster.lab.workload.lab_loop import loop_time_us
@@ -32,11 +34,13 @@ from cluster.telemetry.control import (
     MembersChanged,
     OperationResult,
     RunOperation,
+    SetClientRoutes,
     SetRate,
     VerifyAckedWrites,
 )
 from cluster.telemetry.history.histories import (
     completion_fields,
+    describe_rejected_read,
     describe_reply,
     first_process_number,
     invocation_value,
@@ -121,23 +125,29 @@ class AcknowledgedWrites:
         return check_acked_writes(self._acked, {key: int(value) for key, value in items if value.isdecimal()})
 
 
+class _Operator(NamedTuple):
+    """Runs the operator's commands from one zone. With its own connections, they never wait behind the workload."""
+
+    router: Router
+    store: KeyValueClient
+
+
 class Client:
     """One workload client. `run` generates load until cancelled; `handle_message` handles supervisor messages."""
 
     def __init__(self, spec: WorkloadSpec, tasks: asyncio.TaskGroup) -> None:
         self._spec = spec
         self._tasks = tasks
-        rng = random.Random(spec.seed)
+        self._rng = rng = random.Random(spec.seed)
+        self._number = int(spec.name[1:])
+        self._members = MembersChanged(spec.ports, spec.voters)
+        self._network = ClientNetwork(rng)
         self._router = Router(spec.name, spec.ports, spec.voters, spec.secret, rng)
-        # Operator commands use separate connections, so that they do not wait behind a hanging operation.
-        self._operator_router = Router(f"{spec.name}.orders", spec.ports, spec.voters, spec.secret, rng)
+        self._operators: dict[str, _Operator] = {}  # by zone, which is "" in a lab without zones
         self._kv = KeyValueClient(self._router, spec.policy, spec.timeout_us)
-        self._operator_client = KeyValueClient(
-            self._operator_router, _OPERATOR_POLICY, spec.timeout_us, resends=spec.resends_commands
-        )
         self._chooser = OperationChooser(spec.name, spec.incarnation, spec.secret, spec.client_count, rng)
         self._acknowledged = AcknowledgedWrites()
-        self._pace = Pacer(spec.rate, phase=int(spec.name[1:]) / max(1, spec.client_count) % 1)
+        self._pace = Pacer(spec.rate, phase=self._number / max(1, spec.client_count) % 1)
         self._process = first_process_number(spec.name, spec.incarnation)
         self._link: SupervisorLink
 
@@ -202,13 +212,28 @@ class Client:
         match message:
             case SetRate(rate=rate):
                 self._pace.set(rate)
+            case SetClientRoutes(zones=zones):
+                self._network.update(message)
+                self._router.place(zones.zone_of_client(self._number), self._network, self._number)
             case MembersChanged(ports=members, voters=voters):
+                self._members = MembersChanged(members, voters or self._members.voters)
                 self._router.update_members(members, voters)
-                self._operator_router.update_members(members, voters)
+                for operator in self._operators.values():
+                    operator.router.update_members(members, voters)
             case VerifyAckedWrites(request=request):
                 self._tasks.create_task(self._report_lost_writes(request))
             case RunOperation():
                 self._tasks.create_task(self._run_operator_command(message))
+
+    def _find_operator(self, zone: str) -> _Operator:
+        if zone not in self._operators:
+            spec = self._spec
+            router = Router(f"{spec.name}.orders", self._members.ports, self._members.voters, spec.secret, self._rng)
+            if zone:
+                router.place(zone, self._network, self._number)
+            store = KeyValueClient(router, _OPERATOR_POLICY, spec.timeout_us, resends=spec.resends_commands)
+            self._operators[zone] = _Operator(router, store)
+        return self._operators[zone]
 
     async def _report_lost_writes(self, request_id: int) -> None:
         """Read the keys that only this client writes, and report the number of lost writes to the supervisor.
@@ -218,8 +243,9 @@ class Client:
         # Take the snapshot first: a write acknowledged during the scan might not be in its result.
         acknowledged = self._acknowledged.snapshot()
         prefix = self._chooser.slot_prefix
+        router = self._find_operator(self._network.zones.zone_of_client(self._number)).router
         for _ in range(_SCAN_ATTEMPTS):
-            reply, _ = await self._operator_router.request(Scan(prefix, SLOTS_PER_CLIENT), self._spec.timeout_us)
+            reply, _ = await router.request(Scan(prefix, SLOTS_PER_CLIENT), self._spec.timeout_us)
             if reply.outcome == "ok":
                 count = acknowledged.compare(reply.items)
                 self._link.send(
@@ -242,9 +268,17 @@ class Client:
         if reason := validation_error(operation):
             self._link.send(OperationResult(message.request, "fail", reason))
             return
+        operator = self._find_operator(message.zone)
         if isinstance(operation, Put):
-            reply, node = await self._operator_client.write(operation, message.within_us)
+            reply, node = await operator.store.write(operation, message.within_us)
+        elif message.node:
+            node = message.node
+            reply = await operator.router.request_from(node, operation, self._spec.timeout_us)
         else:
-            reply, node = await self._operator_client.read(operation, message.within_us)
+            reply, node = await operator.store.read(operation, message.within_us)
+        if message.node and reply.outcome != "ok":
+            text = describe_rejected_read(reply, node)
+        else:
+            text = describe_reply(operation, reply, node)
         value = reply.value if isinstance(operation, Get) else None
-        self._link.send(OperationResult(message.request, reply.outcome, describe_reply(operation, reply, node), value))
+        self._link.send(OperationResult(message.request, reply.outcome, text, value, reply.revision))

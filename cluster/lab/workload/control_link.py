@@ -15,9 +15,17 @@ from typing import cast
 from cluster.core.errors import ProtocolError
 from cluster.net.framing import FrameSplitter
 from cluster.net.wire import CONTROL
-from cluster.telemetry.control import ControlMessage, Hello, MembersChanged, RunOperation, SetRate, VerifyAckedWrites
+from cluster.telemetry.control import (
+    ControlMessage,
+    Hello,
+    MembersChanged,
+    RunOperation,
+    SetClientRoutes,
+    SetRate,
+    VerifyAckedWrites,
+)
 
-MessageToClient = SetRate | VerifyAckedWrites | RunOperation | MembersChanged
+MessageToClient = SetRate | SetClientRoutes | VerifyAckedWrites | RunOperation | MembersChanged
 
 
 class SupervisorLink(asyncio.Protocol):

@@ -9,8 +9,11 @@ Invariants:
 - If no known voter responds, the other nodes are tried, because membership changes may have replaced all voters.
 """
 
+from functools import partial
+
 from cluster.core.kv.ops import Operation, Reply, Watch
 from cluster.core.types import MS, Micros, NodeId, Rng
+from cluster.lab.workload.client_network import ClientNetwork
 from cluster.lab.workload.connection import Connection
 from cluster.lab.workload.watch_stream import WatchStream
 
@@ -32,6 +35,8 @@ class Router:
         self._unresponsive_nodes: set[NodeId] = set()  # since the last successful request
         self.update_members(members)
         self._rng = rng
+        self._network: ClientNetwork | None = None
+        self._zone = ""
         self.target: NodeId = self._choose_node(excluding=None)
 
     def update_members(self, members: dict[NodeId, int], voters: tuple[NodeId, ...] = ()) -> None:
@@ -41,13 +46,29 @@ class Router:
                 self._connections[node] = Connection(self._client, port, self._secret)
         self._voters = [node for node in voters if node in self._connections] or self._voters
 
+    def place(self, zone: str, network: ClientNetwork, client_number: int) -> None:
+        """Send from `zone`. A new client starts at a voter nearby, so that the first redirect costs no round trip."""
+        nearby = [voter for voter in self._voters if network.zones.zone_of(voter) == zone]
+        if nearby and not self._zone:
+            self.target = nearby[client_number % len(nearby)]
+        self._zone = zone
+        self._network = network
+
+    async def request_from(self, node: NodeId, operation: Operation, timeout_us: Micros) -> Reply:
+        """Send an operation to one node, and return its reply even if that is a redirect."""
+        connection = self._connections[node]
+        timeout_us = max(timeout_us, _SHORTEST_TIMEOUT_US)
+        if self._network is None:
+            return await connection.request(operation, timeout_us)
+        return await self._network.carry(self._zone, node, partial(connection.request, operation), timeout_us)
+
     async def request(self, operation: Operation, timeout_us: Micros) -> tuple[Reply, NodeId]:
         """Send an operation, following redirects. Return the reply and the last node tried."""
         reply = Reply("fail", error="no node was contacted")
         recipient = self.target
         for _ in range(_REDIRECTS_MAX + 1):
             recipient = self.target
-            reply = await self._connections[recipient].request(operation, max(timeout_us, _SHORTEST_TIMEOUT_US))
+            reply = await self.request_from(recipient, operation, timeout_us)
             if reply.outcome == "ok":
                 if self._unresponsive_nodes:
                     self._unresponsive_nodes.clear()

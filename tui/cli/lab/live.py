@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import click
 from msgspec.structs import replace
 
+from cluster.commands.dialect import zoned_dialect
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.commands.targets import ROLES
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
@@ -24,13 +25,13 @@ from tui.cli.exits import GOOD, print_error
 from tui.cli.lab.damaged_log import describe_log_damage
 from tui.cli.metrics_option import METRICS_OPTION
 from tui.cli.share_options import reject_share, share_options
-from tui.option_types import Duration, OperationsPerSecond, corrected_spelling, set_option
+from tui.option_types import Duration, OperationsPerSecond, corrected_spelling, set_option, zones_option
 lazy from cluster.commands.settings import bug_settings
 lazy from cluster.lab.node.log_repair import repair_log
 lazy from cluster.lab.node.segments import has_log
 lazy from cluster.lab.session.journal import check_recording_path
-lazy from cluster.lab.supervisor.data_dir import apply_stored_membership
-lazy from cluster.lab.supervisor.profiles import PROFILES, check_spec, nodes_of
+lazy from cluster.lab.supervisor.profiles import PROFILES, nodes_of
+lazy from cluster.lab.supervisor.spec_completion import complete_spec
 lazy from cluster.scripts.schedule import default_run_length_us, first_result_due_us
 lazy from tui.cli.dashboard import is_dumb_terminal  # a headless run starts faster without the dashboard
 lazy from tui.cli.lab.dashboard import start_and_show_lab
@@ -68,6 +69,7 @@ def _format_tunable_parameters() -> str:
 EPILOG = f"""\b
 Examples:
   faultline live -n 7 --profile lan
+  faultline live --zones three-regions
   faultline live --record run.flt --script faults.txt
   faultline live --headless --json --script - <<< 'at 3 crash leader'
   faultline live --break ack_before_fsync   inject a protocol bug
@@ -85,7 +87,7 @@ A script has one command per line. Time 0 is when all nodes are up and a leader 
 Commands (the same as on the dashboard's command line):
 {_format_command_list()}
 
-A target T is a node (n2), a list (n2,n3), a role, or one member of a role (followers.1).
+A target T is a node (n2), a list (n2,n3), a zone, a role, or one member of a role (followers.1).
 Roles are resolved when the line runs: {", ".join(ROLES)}.
 
 Node states for `expect`: {", ".join(NODE_STATES)}.
@@ -94,7 +96,8 @@ Add `for 3s` to set a fault's duration. By default a pause ends after 10 s and o
 `heal` ends all faults.
 
 `tune` changes gossip and failure detection on running nodes, and `--set` does so at startup. `undo` and `reset` revert
-these changes; `heal` does not. `set` affects only nodes that start later. Fields for `tune` and `--set`:
+these changes; `heal` does not. `set` changes any setting: with `at T` at once, and otherwise for nodes that start
+later. `--set` also takes every setting. Fields for `tune`:
 
 \b
 {_format_tunable_parameters()}
@@ -117,16 +120,16 @@ Exit codes:
     "-n",
     "--nodes",
     type=click.IntRange(1, NODES_MAX),
-    help="Number of nodes.  [default: 5, or the number stored in --data]",
+    help="Number of nodes.  [default: 5, or the number in --zones or --data]",
 )
 @click.option("--voters", type=click.IntRange(1, NODES_MAX), help="Number of voting nodes.  [default: min(nodes, 5)]")
 @click.option(
     "--profile",
-    default="demo",
-    show_default=True,
+    default="",
     metavar="demo|lan|wan",
-    help="Timing profile (heartbeats and timeouts).",
+    help="Timing profile (heartbeats and timeouts).  [default: demo, or one that suits --zones]",
 )
+@zones_option
 @click.option("--seed", type=click.IntRange(0, SEED_MAX), help="Seed for all random choices.  [default: random]")
 @click.option(
     "--rate",
@@ -181,6 +184,7 @@ def command(
     nodes: int | None,
     voters: int | None,
     profile: str,
+    zones: str,
     seed: int | None,
     rate: float,
     bugs: tuple[str, ...],
@@ -232,10 +236,13 @@ def command(
         workload_rate=rate,
         tuning=tuning,
     )
-    check_spec(spec := apply_stored_membership(spec))
+    script_name, script_text = read_script(script) if script else ("script", "")
+    spec, timed_text = complete_spec(spec, zones, script_text, script_name)
     if record:
         check_recording_path(record)
-    steps = _load_script(script, nodes_of(spec), optional=is_script_optional)
+    steps = []
+    if script_text or not is_script_optional:  # without `--script`, empty standard input means no script
+        steps = parse_script_lines(timed_text, script_name, nodes_of(spec), zoned_dialect(spec.zones))
     _check_data_dir(data, nodes_of(spec), damaged=damaged)
     if headless:
         return run_headless(spec, steps, headless_duration_us(for_us, steps), as_json=as_json, lines=lines)
@@ -293,11 +300,3 @@ def headless_duration_us(for_us: Micros | None, steps: list[ScriptLine]) -> Micr
         )
         raise UsageError(f"the script has {what}, but the run ends at {for_us / SECOND:g} s: increase --for")
     return for_us
-
-
-def _load_script(path: str, nodes: tuple[NodeId, ...], *, optional: bool = False) -> list[ScriptLine]:
-    """Read the script. With `optional` (no `--script` was given), empty standard input means no script."""
-    if not path:
-        return []
-    name, text = read_script(path)
-    return [] if optional and not text else parse_script_lines(text, name, nodes)

@@ -307,7 +307,7 @@ async def test_set_changes_the_policy_for_nodes_started_later(lab: FakeLab) -> N
         lab.order("set ack_before_fsync on") == "ack_before_fsync set to on; applies to each node when it next starts"
     )
     assert lab.lab.launcher.policy.raft.ack_before_fsync
-    assert lab.refused("set election_min_us 9s").startswith("election_min_us (9s) would exceed election_max_us")
+    assert lab.refused("set election_min_us 9s").startswith("election-min (9s) would exceed election-max")
     assert lab.lab.launcher.policy.raft.election_min_us == 150_000
 
 

@@ -82,9 +82,11 @@ class Bench:
         self.client = Client(spec, group)
         self.link, self.route = FakeLink(), FakeRouter(*replies)
         self.client._link = cast(SupervisorLink, self.link)
-        self.client._router = self.client._operator_router = cast(Router, self.route)
+        self.client._router = router = cast(Router, self.route)
         self.client._kv = cast(KeyValueClient, FakeWriter(self.route))
-        self.client._operator_client._router = cast(Router, self.route)
+        operator = self.client._find_operator("")
+        operator.store._router = router
+        self.client._operators[""] = operator._replace(router=router)
 
     def create_task(self, work: Any) -> asyncio.Task[Any]:
         task = asyncio.get_running_loop().create_task(work)
@@ -250,7 +252,7 @@ async def test_loss_check_retries_during_an_election(monkeypatch: pytest.MonkeyP
 )
 async def test_operator_request_is_executed(order: RunOperation, reply: Reply, outcome: str, text: str) -> None:
     bench = Bench(reply)
-    assert await bench.answered(order) == OperationResult(1, outcome, text, reply.value)
+    assert await bench.answered(order) == OperationResult(1, outcome, text, reply.value, reply.revision)
     assert bench.link.lines == []  # it is not part of the checked history
 
 

@@ -10,6 +10,7 @@ from cluster.commands.verbs import VERBS
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.lab.session.journal import check_recording_path
+from cluster.text.input_files import read_script
 from cluster.text.input_limits import SCRIPT_BYTES_MAX
 from tui.cli import run
 from tui.cli.exits import GOOD, USAGE
@@ -48,7 +49,8 @@ def test_run_must_cover_each_expectation_window() -> None:
 def test_script_is_read_in_any_supported_encoding(saved: bytes, tmp_path: Path) -> None:
     script = tmp_path / "drill.txt"
     script.write_bytes(saved)
-    assert [(line.at_us // SECOND, line.command.canonical()) for line in live._load_script(str(script), ())] == [
+    _, text = read_script(str(script))
+    assert [(line.at_us // SECOND, line.command.canonical()) for line in parse_script_lines(text)] == [
         (1, "crash leader"),
         (3, "restart all"),
     ]
