@@ -1,16 +1,23 @@
-"""Generates simulated runs of the built-in cluster with one to three random faults, and reruns them with fewer."""
+"""Generates simulated runs of the built-in cluster with one to three random faults, and reruns them with fewer.
+
+A run *with places* also has zones, or settings of single nodes, or both.
+"""
 
 import random
 from dataclasses import dataclass, field
+from dataclasses import replace as replace_fields
 
 from msgspec.structs import replace
 
+from cluster.commands.zone_options import parse_zones
+from cluster.commands.zones import NO_ZONES
 from cluster.core.types import MS, SECOND
 from cluster.sim.branches.branch import Branch
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.events import FaultBegan
+from cluster.telemetry.profiles import PROFILES
 from cluster.telemetry.tracing.turns import ExternalEvent
 
 FIRST_FAULT_MS = 1_000  # the failure detectors have left their startup grace period by then
@@ -57,6 +64,35 @@ EXPECTATIONS = (
     "writes within 600ms",
     "n2 not suspected for 2s",
 )
+PRESETS = ("", "three-zones", "two-regions", "three-regions", "three-regions")
+# Faults of the zone {0}. The zone {1} is another one.
+ZONE_FAULTS = (
+    "isolate {0}",
+    "isolate {0}",
+    "crash {0}",
+    "pause {0}",
+    "partition {0} | {1}",
+    "latency {0} > {1} 200ms",
+    "latency {0} 60ms",
+    "loss {0} 70%",
+    "disk {0} slow 40ms",
+    "disk {0} slow 200ms",
+)
+# These values suit the timeouts of the profile "demo". A duration in braces grows with those of another profile.
+OWN_SETTINGS = (
+    ("election-timeout {}ms", 30),  # below the heartbeat interval
+    ("election-timeout {}ms", 70),
+    ("election-timeout {}ms", 900),
+    ("heartbeat-interval {}ms", 250),  # within the range of the election timeout
+    ("pre_vote off", 0),
+    ("check_quorum off", 0),
+    ("threshold 1", 0),
+    ("threshold 16", 0),
+    ("acceptable-pause 1s", 0),
+)
+# The timeouts of "lan" are about seven times those of "demo". Faults that last four times as long still cause
+# elections, and cost half as much to simulate.
+_REGIONAL_TIME_FACTOR = 4
 
 
 @dataclass(frozen=True)
@@ -69,6 +105,16 @@ class Shape:
     start_gaps_ms: tuple[int, ...] = START_GAPS_MS
     settle_us: int = SETTLE_US
     rumor_times_ms: tuple[int, ...] = ()
+
+    def stretch(self, factor):
+        """Return the shape for a cluster with longer timeouts. Its longest faults stay as they are."""
+        longest_ms = max(*self.durations_ms, 2_000 * factor)
+        return replace_fields(
+            self,
+            durations_ms=tuple(min(factor * each, longest_ms) for each in self.durations_ms),
+            start_gaps_ms=tuple(factor * each // 2 for each in self.start_gaps_ms),
+            settle_us=max(self.settle_us, factor * SETTLE_US),
+        )
 
 
 SHORT = Shape()
@@ -126,15 +172,17 @@ class GeneratedRun:
         lines = []
         for line in self.branch.setup.script:
             at, time, command = line.split(" ", 2)
-            lines.append(line if command.startswith("expect") else f"{at} {time} {next(faults).event.text}")
+            is_fault = not command.startswith(("expect", "set", "rtt", "clients"))
+            lines.append(f"{at} {time} {next(faults).event.text}" if is_fault else line)
         return tuple(lines)
 
 
-def generate_run(seed, shape=SHORT):
+def generate_run(seed, shape=SHORT, *, with_places=False):
     """Return the run of a seed. Sample again if a fault is rejected, as `crash leader` is while there is no leader."""
     rng = random.Random(seed)
     while True:
-        setup, fault_count, end_us = _sample_setup(seed, rng, shape)
+        sample = _sample_setup_with_places if with_places else _sample_setup
+        setup, fault_count, end_us = sample(seed, rng, shape)
         branch = Branch("a", setup)
         branch.step_at(end_us)
         faults = {}
@@ -175,6 +223,35 @@ def _sample_setup(seed, rng, shape):
     )
     first_election_us = SECOND // 4  # roughly; a script's times count from it
     return setup, fault_count, first_election_us + end_ms * MS + shape.settle_us
+
+
+def _sample_setup_with_places(seed, rng, shape):
+    preset = rng.choice(PRESETS)
+    zones = parse_zones(preset) if preset else NO_ZONES
+    election_min_us = PROFILES[zones.default_profile].raft.election_min_us
+    timeout_factor = election_min_us / PROFILES["demo"].raft.election_min_us
+    if timeout_factor > 1:
+        shape = shape.stretch(_REGIONAL_TIME_FACTOR)
+    stored_names = [f"zone:{name}" for name in zones.names]
+    if zones:
+        faults = [form.format(*rng.sample(stored_names, 2)) for form in ZONE_FAULTS]
+        shape = replace_fields(shape, forms=(*shape.forms, *[("{}", faults)] * len(shape.forms)))
+    setup, fault_count, end_us = _sample_setup(seed, rng, shape)
+
+    changes = []
+    for _ in range(rng.choice((0, 0, 1, 2) if zones else (1, 1, 2))):
+        template, demo_ms = rng.choice(OWN_SETTINGS)
+        target = rng.choice(("n1", "n2", "n3", *stored_names[:1]))
+        changes.append(f"set {template.format(round(demo_ms * timeout_factor))} at {target}")
+    if zones and rng.random() < 0.2:
+        first, second = rng.sample(stored_names, 2)
+        changes.append(f"rtt {first} {second} {rng.choice((10, 40, 300))}ms")
+    # They come shortly before the first fault, so that the audits see their effects too.
+    script = (*(f"at {FIRST_FAULT_MS - 100}ms {change}" for change in changes), *setup.script)
+    if zones:
+        setup = replace(setup, zones=zones, nodes=len(zones.nodes), clients=len(zones.names))
+    later_election_us = election_min_us - PROFILES["demo"].raft.election_min_us + 2 * zones.longest_round_trip_us
+    return replace(setup, script=script), fault_count, end_us + later_election_us
 
 
 def _record(setup, end_us):
