@@ -265,6 +265,13 @@ class FaultStopped(Claim, frozen=True):
     no_effect: str = ""
 
 
+class SettingChanged(Claim, frozen=True):
+    """A command such as `rtt` or `set … at` ran or, if `is_undone`, was reverted. `command` is "" for a reset."""
+
+    command: str
+    is_undone: bool
+
+
 class ProcessStateChanged(Claim, frozen=True):
     """The process of `node` became "up", "paused" or "down"."""
 

@@ -15,7 +15,8 @@ from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import AppendEntriesResponse, RaftMessage
 from cluster.core.raft.ready import Persist, RaftEvent
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
+from cluster.sim.client_log import ClientLog
+from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.tracing.field_changes import FieldTracker, read_fields
 from cluster.telemetry.tracing.gossip_trace import DetectorUpdate, GossipTracer, GossipTraceReport
 from cluster.telemetry.tracing.input_kinds import START, input_kind, message_kind
@@ -24,6 +25,7 @@ from cluster.telemetry.tracing.turns import (
     LostMessage,
     MatchChange,
     SentMessage,
+    TracedEvent,
     TraceRecord,
     TraceReport,
     Turn,
@@ -55,6 +57,7 @@ class TurnRecorder:
 
     Attributes:
         step_times_us: The simulation time of each step, indexed by step number.
+        client_log: The clients' operations. The clients write to it themselves.
         lab_reporter: Receives the heartbeats and disk writes from here, and the run's events from `RunChecker`.
     """
 
@@ -62,6 +65,7 @@ class TurnRecorder:
         self._on_record = on_record
         self.lab_reporter = lab_reporter
         self.step_times_us = array("q", (0,))
+        self.client_log = ClientLog(lambda: (self._step, self._now))
         self._step = self._callback_id = 0
         self._now: Micros = 0
         self._hosts: dict[NodeId, _HostState] = {}
@@ -219,8 +223,7 @@ class TurnRecorder:
                 self.record_message_lost(message_id, "receiver", "down", 0)
         queued.clear()
 
-    def record_external_event(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> None:
-        """Record a change in a fault, a check or a process as an `ExternalEvent`."""
+    def record_external_event(self, event: TracedEvent) -> None:
         previous_state = ""
         if isinstance(event, ProcessChanged):
             previous_state = self._process_states.get(event.node, "")

@@ -193,7 +193,7 @@ class World:
             )
         )
         if self.zones:
-            self.checker.check_event(PlacesChanged(0, self.places, "start"))
+            self.checker.check_event(self.record_event(PlacesChanged(0, self.places, "start")))
         for node in self.nodes:
             self.hosts[node].start()
         for client in self.clients:
@@ -250,7 +250,7 @@ class World:
             self.script_run.stop()
         self.fault_injector.end(self.active_faults.active(), "healed")
 
-    def record_event(self, event: FaultBegan | FaultEnded | ProcessChanged) -> Event:
+    def record_event(self, event: FaultBegan | FaultEnded | ProcessChanged | PlacesChanged) -> Event:
         """Pass a telemetry event to `turn_recorder`, if there is one, and return the event."""
         if self.turn_recorder is not None:
             self.turn_recorder.record_external_event(event)

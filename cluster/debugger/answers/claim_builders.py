@@ -25,7 +25,7 @@ from cluster.debugger.claims import (
 )
 from cluster.debugger.protocol_set import ProtocolSet
 from cluster.debugger.traces.trace import Gap, RunTrace
-from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, PlacesChanged
 from cluster.telemetry.tracing.input_kinds import DISK, START, TRACE_STARTED
 from cluster.telemetry.tracing.observed import Delivered
 from cluster.telemetry.tracing.turns import ExternalEvent, LostMessage, SentMessage, Turn
@@ -168,12 +168,14 @@ def build_gap_claim(gap: Gap, step: int) -> TraceIncomplete:
 
 
 def build_external_event_claim(external_event: ExternalEvent, expected_violations: Mapping[str, str] = {}) -> Claim:
-    """Return the claim for an external event: a fault, a process state change or an invariant violation."""
+    """Return the claim for an external event: a fault, a setting, a process state or an invariant violation."""
     event = external_event.event
     if isinstance(event, FaultBegan):
         return claims.FaultStarted(external_event.step, event.id, event.text, None)
     if isinstance(event, FaultEnded):
         return claims.FaultStopped(external_event.step, event.id, event.reason, event.no_effect)
+    if isinstance(event, PlacesChanged):
+        return claims.SettingChanged(external_event.step, event.text, is_undone=event.cause != "command")
     if isinstance(event, CheckStatusChanged):
         turned_off = expected_violations.get(event.check_name, "")
         return claims.InvariantViolated(external_event.step, event.check_name, event.evidence, turned_off)

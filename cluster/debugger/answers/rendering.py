@@ -255,6 +255,13 @@ def _render_fault_stopped(claim: claims.FaultStopped) -> str:
 
 
 @render.register
+def _render_setting_changed(claim: claims.SettingChanged) -> str:
+    if not claim.command:
+        return "the round trips and the nodes' own settings are reset"
+    return f"{'undo of ' if claim.is_undone else ''}{display_command(claim.command)}"
+
+
+@render.register
 def _render_process_state_changed(claim: claims.ProcessStateChanged) -> str:
     if claim.ending:
         return f"{claim.node} {claim.ending}"

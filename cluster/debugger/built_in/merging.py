@@ -29,6 +29,7 @@ from cluster.telemetry.events import (
     FaultEnded,
     FreezeChanged,
     MembershipReported,
+    PlacesChanged,
     ProcessChanged,
     TelemetryLost,
 )
@@ -41,6 +42,7 @@ from cluster.telemetry.tracing.turns import (
     GapCause,
     LostMessage,
     SentMessage,
+    TracedEvent,
     TraceInterrupted,
     TraceRecord,
     Turn,
@@ -54,6 +56,7 @@ _TRACED_EVENT_TYPES: Final = (
     FreezeChanged,
     CheckStatusChanged,
     ProcessChanged,
+    PlacesChanged,
     MembershipReported,
     TelemetryLost,
 )
@@ -134,6 +137,8 @@ class TraceMerger:
                 self.clock.freeze(at_us)
             elif isinstance(item, FreezeChanged):
                 self.clock.unfreeze(at_us)
+            elif isinstance(item, PlacesChanged):
+                self._write_event(item, "")
             elif isinstance(item, FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged):
                 previous_state = self._processes.get(item.node, "") if isinstance(item, ProcessChanged) else ""
                 if self._register_if_new(item):
@@ -256,9 +261,7 @@ class TraceMerger:
         self._processes[event.node] = event.state
         return not known
 
-    def _write_event(
-        self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged, previous_state: str
-    ) -> None:
+    def _write_event(self, event: TracedEvent, previous_state: str) -> None:
         """Write an event's record at a new step. `previous_state` is the earlier state of a changed process, or ""."""
         step, now = self.clock.add_step(event.at_us)
         self._on_record(ExternalEvent(step, replace(event, at_us=now), previous_state))

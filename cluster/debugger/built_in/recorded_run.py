@@ -17,12 +17,13 @@ from cluster.debugger.answers.violations import RecordedViolation
 from cluster.debugger.built_in.event_steps import build_step_views
 from cluster.debugger.built_in.in_flight import WireMessage
 from cluster.debugger.built_in.merging import TraceMerger
-from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.built_in.protocols import PROTOCOLS, find_protocols
 from cluster.debugger.built_in.step_views import StepViews
 from cluster.debugger.logged_run import LoggedRun
 from cluster.debugger.traces.step_times import StepTimes
 from cluster.debugger.traces.trace import RunTrace
-from cluster.telemetry.events import CheckStatusChanged, Event, LabOpened, NodeAdded
+from cluster.telemetry.events import CheckStatusChanged, Event, LabOpened, NodeAdded, PlacesChanged
+from cluster.telemetry.profiles import PROFILES
 from cluster.telemetry.tracing.turns import SentMessage
 
 STEPS_MAX: Final = 100_000  # a few minutes of a typical lab, or about 60 MB of memory
@@ -42,6 +43,7 @@ class RecordedRun(LoggedRun):
 
     def __init__(self, opened: LabOpened, *, over: bool, steps_max: int = STEPS_MAX) -> None:
         self._trace = RunTrace(PROTOCOLS)
+        self._trace.start_policy = PROFILES.get(opened.profile, self._trace.start_policy)
         self._steps_max = steps_max
         self._dropped_count = 0
         self.nodes: tuple[NodeId, ...] = opened.nodes
@@ -76,6 +78,8 @@ class RecordedRun(LoggedRun):
     def add_event(self, event: Event) -> None:
         if isinstance(event, NodeAdded):
             self.nodes = tuple(sorted_by_number({*self.nodes, event.node}))
+        elif isinstance(event, PlacesChanged):
+            self._trace.protocols = find_protocols(event.places.zones)
         elif isinstance(event, CheckStatusChanged) and event.state == "violated" and self.violation is None:
             self.violation = RecordedViolation(event.check_name, event.evidence, event.at_us)
         self._merger.add_event(event)

@@ -8,6 +8,7 @@ from cluster.commands.verbs import display_command
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.raft.ready import RoleChanged, SnapshotInstalled, SnapshotTaken, VoteDecided
 from cluster.core.types import Micros, NodeId
+from cluster.debugger.answers.descriptions import describe_external_event
 from cluster.debugger.picture.clip import Clip
 from cluster.debugger.picture.focus import RAFT, RUMOUR, Focus, Weight, name_rejection
 from cluster.debugger.picture.observed import MESSAGES, describe_observed_turn
@@ -15,7 +16,7 @@ from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.traces.turn_queries import reports_of
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.event_types.supervisor_events import ENDED_WITH_LAB
-from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, PlacesChanged, ProcessChanged
 from cluster.telemetry.tracing.input_kinds import (
     GOSSIP,
     PRE_VOTE,
@@ -133,6 +134,8 @@ def _describe_events(trace: RunTrace) -> Iterator[Note]:
             faults[event.id] = event
             if not (event.changed_us and event.kind in PROCESS_FAULTS):
                 yield Note(record.step, event.at_us, display_command(event.text), is_trouble=True)
+        elif isinstance(event, PlacesChanged):
+            yield Note(record.step, event.at_us, describe_external_event(record))
         elif isinstance(event, CheckStatusChanged):
             text = f"{display_check(event.check_name)} violated"
             yield Note(record.step, event.at_us, text, is_trouble=True, is_violation=True)

@@ -3,7 +3,7 @@
 The trace holds, for each step:
 - Turns.
 - Lost messages.
-- External events: faults, process state changes and invariant violations.
+- External events: faults, process state changes, invariant violations, and changes of the zones or a node's settings.
 
 Whenever a process starts, or tracing begins on a running process, a *snapshot turn* gives the node's whole state.
 
@@ -13,15 +13,17 @@ Invariant: the trace only grows, in chronological order, so the result of a quer
 from bisect import bisect_left, bisect_right
 from collections.abc import Collection, Iterator, Sequence
 from operator import attrgetter, itemgetter
-from typing import cast
+from typing import Final, cast
 
 import msgspec
 
+from cluster.commands.places import NO_PLACES, Places
+from cluster.core.policy import Policy
 from cluster.core.raft.ready import Persisted, Tick
 from cluster.core.types import NodeId
 from cluster.debugger.explainer import TraceIndex
 from cluster.debugger.protocol_set import ProtocolSet
-from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
+from cluster.telemetry.events import FaultBegan, FaultEnded, PlacesChanged, ProcessChanged
 from cluster.telemetry.tracing.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.tracing.turns import (
     ExternalEvent,
@@ -36,6 +38,7 @@ from cluster.telemetry.tracing.turns import (
 )
 
 _step = attrgetter("step")
+_SILENT_CAUSES: Final = ("start", "member")  # of a `PlacesChanged` that only describes the cluster
 
 
 class TracedMessage(msgspec.Struct, frozen=True, gc=False):
@@ -68,6 +71,8 @@ class RunTrace:
         self.first_step = 0  # above 0 in a trimmed trace
         # The checks that must fail because the user turned a setting off, each with that setting.
         self.expected_violations: dict[str, str] = {}
+        self.start_policy = Policy()  # what all built-in nodes shared when they started
+        self.place_changes: list[tuple[int, PlacesChanged]] = []  # each with its step
         self.turns: list[Turn] = []
         self.losses: list[LostMessage] = []
         self.events: list[ExternalEvent] = []
@@ -90,13 +95,21 @@ class RunTrace:
             self.losses.append(record)
             self._lost[record.number] = record
         elif isinstance(record, ExternalEvent):
-            self.events.append(record)
-            if isinstance(record.event, ProcessChanged):
-                self._processes.setdefault(record.event.node, []).append((record.step, record.event.state))
+            self._add_event(record)
         elif isinstance(record, TraceInterrupted):
             self._open_gap(record)
         else:
             self._add_turn(record)
+
+    def _add_event(self, record: ExternalEvent) -> None:
+        event = record.event
+        if isinstance(event, PlacesChanged):
+            self.place_changes.append((record.step, event))
+            if event.cause in _SILENT_CAUSES:
+                return
+        elif isinstance(event, ProcessChanged):
+            self._processes.setdefault(event.node, []).append((record.step, event.state))
+        self.events.append(record)
 
     def _open_gap(self, interruption: TraceInterrupted) -> None:
         self._interruptions.append(interruption)
@@ -155,6 +168,7 @@ class RunTrace:
         """Return a copy without the steps before `step`. The copy starts with the nodes' state and active faults."""
         trimmed = RunTrace(self.protocols)
         trimmed.first_step = step
+        trimmed.start_policy = self.start_policy
         fields = self.protocols.state_fields
         for node in nodes:
             trimmed._processes[node] = [(step, self.process_state(node, step))]
@@ -179,6 +193,7 @@ class RunTrace:
             event = external_event.event
             if external_event.step > step or (isinstance(event, FaultBegan) and event.id not in ended):
                 trimmed.add(external_event)
+        trimmed.place_changes = list(self.place_changes)
         for lost in self.losses:
             if lost.step > step and trimmed.find_message(lost.number) is not None:
                 trimmed.add(lost)
@@ -235,6 +250,11 @@ class RunTrace:
         states = self._processes.get(node, [])
         position = bisect_right(states, step, key=itemgetter(0))
         return states[position - 1][1] if position else "starting"
+
+    def places_at(self, step: int) -> Places:
+        """Return the zones and the nodes' own settings as of the end of `step`."""
+        position = bisect_right(self.place_changes, step, key=itemgetter(0))
+        return self.place_changes[position - 1][1].places if position else NO_PLACES
 
     def last_process_change(self, node: NodeId, step: int) -> ExternalEvent | None:
         for record in reversed(self.events):

@@ -12,7 +12,7 @@ from cluster.commands import display_command
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import Micros, NodeId
-from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.built_in.protocols import find_protocols
 from cluster.debugger.built_in.step_views import StepViews
 from cluster.debugger.debug_commands import ALIASES
 from cluster.debugger.search.patterns import Match, Pattern, find_matches
@@ -43,6 +43,7 @@ class Branch:
         asked_at_us: For the branch of a question, when the fault that it is about begins. It forks a little earlier.
         trace: The trace of the steps simulated so far.
         step_views: The dashboard's view at each of those steps.
+        client_log: The clients' operations in those steps.
     """
 
     def __init__(
@@ -57,11 +58,13 @@ class Branch:
         self.parent = parent
         self.fork_step = fork_step
         self.asked_at_us: Micros = 0
-        self.trace = RunTrace(PROTOCOLS)
+        self.trace = RunTrace(find_protocols(setup.zones))
         self.trace.expected_violations = find_expected_violations(setup)
         self._turn_recorder = TurnRecorder(self.trace.add, LabReporter(self._add_event))
         self.step_views = StepViews(self.trace, self._turn_recorder.step_times_us)
         self._stepped_run = SteppedRun(setup, run_listener, self._turn_recorder)
+        self.trace.start_policy = self._stepped_run.world.policy
+        self.client_log = self._turn_recorder.client_log
 
     def _add_event(self, event: Event) -> None:
         self.step_views.add(self._turn_recorder.step, event)
@@ -158,6 +161,14 @@ class Branch:
         """Finish the run and return its outcome."""
         self.finish()
         return build_outcome(self._stepped_run)
+
+    def find_answer(self) -> str:
+        """Simulate until the `get` that created this branch has a result, and return it in words."""
+        answers = self.client_log.answers
+        position = len(answers) - 1
+        while not self.over and not answers[position]:
+            self._stepped_run.advance(_STEPS_PER_SEARCH_CHECK)
+        return answers[position] or "the run ends before the response arrives"
 
     def find_message(self, message_id: int) -> TracedMessage | None:
         """Simulate until a message is received or lost, and return it. Return None if no message has this id."""

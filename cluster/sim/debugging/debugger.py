@@ -125,6 +125,8 @@ class Debugger(BranchingDebugger[Branch]):
                 f"{command.verb} cannot start mid-run because this run uses lease reads; put it in a --script file"
             )
         answer = self._create_branch(request, command.origin_hint if isinstance(command, model.Rumour) else "")
+        if isinstance(command, model.Get):
+            return msgspec.structs.replace(answer, text=(*answer.text, self.run.find_answer()))
         return self._report_no_effect(answer, self.run.no_effect)
 
     def _fork(self, name: str, action: StepAction) -> Branch:

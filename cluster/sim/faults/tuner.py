@@ -112,7 +112,7 @@ class Tuner:
         before = world.places
         self._past_places.append((world.now, before))
         world.set_places(places)
-        world.checker.check_event(PlacesChanged(world.now, places, cause, issuer, text))
+        world.checker.check_event(world.record_event(PlacesChanged(world.now, places, cause, issuer, text)))
         for node, host in world.hosts.items():
             if host.replica is None or places.settings_of(node) == before.settings_of(node):
                 continue

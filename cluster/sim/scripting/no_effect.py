@@ -9,13 +9,15 @@ from typing import TYPE_CHECKING, NamedTuple
 from msgspec.structs import replace
 
 from cluster.commands import model
+from cluster.commands.quantities import format_exact_duration
 from cluster.commands.roster import Roster
-from cluster.commands.settings import with_setting
+from cluster.commands.settings import display_setting, with_setting
 from cluster.commands.tuning import Tuning, with_tuning
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.debugger.answers.descriptions import format_seconds
 from cluster.scripts import preconditions
+from cluster.text.phrases import join_words
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -63,7 +65,18 @@ def _check_preconditions(world: World, command: model.Command, roster: Roster) -
         case model.Tune(changes=changes) if with_tuning(world.policy, changes) == world.policy:
             raise UsageError(", ".join(f"{name} is already {value}" for name, value in changes))
         case model.SetSetting(setting=name, value=value) if with_setting(world.policy, name, value) == world.policy:
-            raise UsageError(f"{name} is already {value}")
+            raise UsageError(f"{display_setting(name)} is already {value}")
+        case model.SetAtNodes(setting=name, value=value):
+            nodes = command.resolved(roster).targets
+            policies = [world.places.policy_of(node, world.policy) for node in nodes]
+            if all(with_setting(policy, name, value) == policy for policy in policies):
+                where = join_words(world.zones.abbreviate(nodes))
+                raise UsageError(f"{display_setting(name)} is already {value} at {where}")
+        case model.SetRoundTrip(round_trip=trip) if world.zones.with_round_trip(trip) == world.zones:
+            duration = format_exact_duration(trip.duration_us)
+            raise UsageError(f"the round trip between {trip.first} and {trip.second} is already {duration}")
+        case model.PlaceClients(zones=names) if names == world.zones.clients_in:
+            raise UsageError(f"the clients are already in {join_words(world.zones.client_zones)}")
 
 
 def _describe_later_effect(world: World, resolved: model.Command) -> str:

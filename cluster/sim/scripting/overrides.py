@@ -19,7 +19,7 @@ Invariants:
 # allow-file(prose): parses debugger actions in their command form
 
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from heapq import heapify
@@ -152,9 +152,7 @@ def adds_lab_clients(lines: Iterable[str]) -> bool:
 def _execute_user_command(world: World, command: Command) -> NoEffect | None:
     """Execute a lab command, and return why it had no effect, if so. A `put` or `get` starts an additional client."""
     if isinstance(command, model.Put | model.Get):
-        # Derive the client number from the step, so that clients started at different steps do not collide.
-        number = _FIRST_USER_CLIENT_NUMBER + world.steps
-        SingleOperationClient(world, number, command.resolved(world.roster()), lambda _: None).start_next_operation()
+        _start_client(world, command.resolved(world.roster()))
         return None
     if isinstance(command, model.SetSetting):
         no_effect = explain_no_effect(world, command)
@@ -170,6 +168,19 @@ def _execute_user_command(world: World, command: Command) -> NoEffect | None:
     except UsageError as error:
         raise UsageError(NoEffect(str(error)).describe()) from error
     return no_effect
+
+
+def _ignore_answer(text: str) -> None:
+    pass
+
+
+def _start_client(world: World, command: model.Put | model.Get) -> None:
+    record: Callable[[str], None] = _ignore_answer
+    if isinstance(command, model.Get) and world.turn_recorder is not None:
+        record = world.turn_recorder.client_log.expect_answer()
+    # Derive the client number from the step, so that clients started at different steps do not collide.
+    number = _FIRST_USER_CLIENT_NUMBER + world.steps
+    SingleOperationClient(world, number, command, record, lambda _, text: record(text)).start_next_operation()
 
 
 def _execute_if_possible(world: World, command: Command) -> None:

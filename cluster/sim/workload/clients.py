@@ -64,6 +64,7 @@ class Client:
 
     def __init__(self, world: World, number: int, think_us: Micros, *, lease_reads: bool = False) -> None:
         self._world = world
+        self._log = None if world.turn_recorder is None else world.turn_recorder.client_log
         self.number = number
         self._think_us = think_us
         self._rng = SeededRng(world.setup.seed, "client", number)
@@ -163,6 +164,8 @@ class Client:
             self._retries.begin(operation) if self._retries.session and isinstance(operation, Put | Cas) else None
         )
         self._write_history_line("invoke", invocation_value(operation))
+        if self._log is not None:
+            self._log.record_start(self.number, self.zone, operation)
         self._send(operation)
 
     def _send(self, operation: Operation) -> None:
@@ -170,6 +173,8 @@ class Client:
         world = self._world
         self._token = world.next_token()
         self._attempts += 1
+        if self._log is not None:
+            self._log.record_request(self.number, self._token, self.target)
         request = FromClient(
             self._token,
             operation if self._session_request is None else self._retries.build_request(self._session_request),
@@ -196,6 +201,8 @@ class Client:
     def _deliver_request(self, sent: tuple[NodeId, FromClient]) -> None:
         """Pass a request to its node, or fail the attempt if the node refuses the connection."""
         target, request = sent
+        if self._log is not None:
+            self._log.record_arrival(request.token)
         if self._world.hosts[target].accept_request(self, request):
             self._world.message_count += 1
             self._world.client_message_count += 1
@@ -261,6 +268,8 @@ class Client:
         token, reply, node = result
         if token == self._token:
             self._world.trace_hasher.add((self._world.now, token, reply))
+            if self._log is not None:
+                self._log.record_reply(token, reply)
             self._retry_or_finish(reply, node)
 
     def _retry_or_finish(self, reply: Reply, node: NodeId) -> None:

@@ -21,11 +21,12 @@ from cluster.core.raft.messages import (
 )
 from cluster.core.raft.ready import RaftEvent, Truncated
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, PlacesChanged, ProcessChanged
 from cluster.telemetry.tracing.gossip_trace import GossipTraceReport
 from cluster.telemetry.tracing.observed import Delivered, Emitted, ObservedInput, ObservedMessage, StateChanged
 
 Value = int | str | None
+TracedEvent = FaultBegan | FaultEnded | ProcessChanged | CheckStatusChanged | PlacesChanged
 TraceReport = RaftEvent | GossipTraceReport | StateChanged  # an event that a node emits during a turn
 
 # The node fields whose changes a turn records, with their values before the first turn. Times, such as
@@ -173,14 +174,14 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
 
 
 class ExternalEvent(msgspec.Struct, frozen=True, gc=False):
-    """An event outside the nodes in `step`: a fault started or ended, a process changed state, or a check failed.
+    """An event outside the nodes in `step`: a change in a fault, a process, a check, the zones or a node's settings.
 
     For a `ProcessChanged`, `previous_state` is the state that the process had before, or "" at its first start.
     `ending` is said instead of "is down" of a driver whose work is over, as in "has finished".
     """
 
     step: int
-    event: FaultBegan | FaultEnded | ProcessChanged | CheckStatusChanged
+    event: TracedEvent
     previous_state: str = ""
     ending: str = ""
 

@@ -4,8 +4,10 @@ from typing import Final
 
 from cluster.commands import find_leading_verb
 from cluster.commands.completion import complete
+from cluster.commands.dialect import zoned_dialect
 from cluster.commands.roster import Roster
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
+from cluster.commands.zones import NO_ZONES, Zones
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.debugger import debug_commands
@@ -59,7 +61,9 @@ _WORDS_AFTER_VERB = {
 }
 
 
-def complete_command(text: str, nodes: tuple[NodeId, ...], *, is_live: bool = False) -> tuple[str, ...]:
+def complete_command(
+    text: str, nodes: tuple[NodeId, ...], zones: Zones = NO_ZONES, *, is_live: bool = False
+) -> tuple[str, ...]:
     """Return the completions of `text`, including the lab's fault commands. `is_live` is true for a live cluster."""
     verb, space, rest = text.partition(" ")
     matching_verbs = (
@@ -67,9 +71,13 @@ def complete_command(text: str, nodes: tuple[NodeId, ...], *, is_live: bool = Fa
     )
     name = debug_commands.command_name(text)
     if matching_verbs or name not in USAGES:
-        return matching_verbs or tuple(complete(text, Roster(nodes=nodes, voters=nodes)))
+        return matching_verbs or _complete_lab_command(text, nodes, zones)
     words = (*_WORDS_AFTER_VERB.get(name, ()), *_complete_node_arguments(name, rest.lower(), nodes))
     return tuple(f"{verb} {word}" for word in words if word.lower().startswith(rest.lower()))
+
+
+def _complete_lab_command(text: str, nodes: tuple[NodeId, ...], zones: Zones) -> tuple[str, ...]:
+    return tuple(complete(text, Roster(nodes=nodes, voters=nodes, zones=zones), zoned_dialect(zones)))
 
 
 def _complete_node_arguments(verb: str, typed: str, nodes: tuple[NodeId, ...]) -> tuple[str, ...]:

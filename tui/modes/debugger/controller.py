@@ -422,7 +422,9 @@ class DebuggerController(Controller):
     # ---- commands and branches ----------------------------------------------------------------------------------
 
     def _complete_command(self, text: str) -> Sequence[str]:
-        return commands.complete_command(text, self._view.branch.nodes, is_live=self._view.is_live)
+        branch = self._view.branch
+        zones = branch.trace.protocols.dialect.zones
+        return commands.complete_command(text, branch.nodes, zones, is_live=self._view.is_live)
 
     def _usage_hints(self, text: str) -> tuple[PreviewLine, ...]:
         """Return the usage hints for a partly typed command."""

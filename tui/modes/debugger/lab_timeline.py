@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, Micros
 from cluster.debugger import debug_commands
-from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.built_in.protocols import find_protocols
 from cluster.debugger.built_in.recorded_run import RecordedRun
 from cluster.debugger.debuggable_run import DebuggableRun
 from cluster.debugger.debugger import ReadOnlyDebugger
@@ -133,7 +133,8 @@ class BuiltinLabTimeline(PollingTimeline):
 
         Return the position to select, if any. Raise `UsageError` for an invalid or unsupported command.
         """
-        if isinstance(debug_commands.parse_command(line, PROTOCOLS), debug_commands.LabCommand | debug_commands.Undo):
+        protocols = find_protocols(self._get_cluster_view().zones)
+        if isinstance(debug_commands.parse_command(line, protocols), debug_commands.LabCommand | debug_commands.Undo):
             self._send(line)
             return None
         return await super().run_command(line, step)

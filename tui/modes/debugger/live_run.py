@@ -16,7 +16,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
 from cluster.debugger import debug_commands
 from cluster.debugger.answers.reasons import Reason
-from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.built_in.protocols import find_protocols
 from cluster.debugger.diagrams.diagram import Diagram
 from cluster.lab.session.live_debugger import LiveDebugger
 from tui.modes.debugger.run import build_branch
@@ -82,7 +82,7 @@ class LiveDebugRun(DebugTarget):
         now. Raise `UsageError` for an invalid command, and `EnvironmentFailed` if a file cannot be written or the
         cluster has stopped.
         """
-        command = debug_commands.parse_command(line, PROTOCOLS)
+        command = debug_commands.parse_command(line, find_protocols(self._debugger.view.zones))
         debugger = self._debugger
         self._update_view(
             running_command=line,

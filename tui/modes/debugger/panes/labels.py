@@ -15,7 +15,7 @@ from cluster.core.raft.descriptions import describe_role_change, describe_vote
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVoteResponse
 from cluster.core.raft.ready import RoleChanged
 from cluster.core.types import MS, NodeId, sorted_by_number
-from cluster.debugger.answers.descriptions import describe_effects
+from cluster.debugger.answers.descriptions import describe_effects, describe_external_event
 from cluster.debugger.answers.rendering import describe_effect_list, format_violation
 from cluster.debugger.answers.why import find_deciding_turn
 from cluster.debugger.built_in.protocols import PROTOCOLS
@@ -25,7 +25,7 @@ from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.traces.turn_queries import reports_of
 from cluster.debugger.user_systems.rendering import find_leadership_change, format_field_change, list_log_phrases
 from cluster.debugger.user_systems.states import build_state_effects, find_state_change
-from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, PlacesChanged, ProcessChanged
 from cluster.telemetry.tracing.input_kinds import (
     APPEND,
     APPEND_RESPONSE,
@@ -155,6 +155,8 @@ def describe_external_events(
                 faults.append(format_violation(check_name, evidence, expected_violations[check_name]))
             case CheckStatusChanged(check_name=check_name, evidence=evidence):
                 faults.append(f"✖ {format_violation(check_name, evidence)}")
+            case PlacesChanged():
+                faults.append(describe_external_event(external_event))
             case ProcessChanged(node=node) if external_event.ending:
                 faults.append(f"{node} {external_event.ending}")
             case ProcessChanged(node=node, state=state):
