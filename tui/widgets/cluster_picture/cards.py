@@ -8,7 +8,7 @@ from rich.cells import cell_len, set_cell_size
 from cluster.core.types import NodeId
 from tui.state import Span
 from tui.widgets.cluster_picture.layout import CARD_HEIGHT_MIN, LARGE_NAME_HEIGHT, Box, chip_width
-from tui.widgets.cluster_picture.scene import Label, Node, Scene
+from tui.widgets.cluster_picture.scene import OWN_SETTINGS_MARK, Label, Node, Scene
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.node_glyphs import node_glyph
 
@@ -28,7 +28,7 @@ def put_centred(canvas: Canvas, columns: range, y: int, text: str, style: str) -
 
 
 def draw_card(canvas: Canvas, node: Node, box: Box, text_rows: range, *, ascii: bool) -> None:
-    """Draw a card without its rumor tag. The rows of `box` above `text_rows` show the name in large letters."""
+    """Draw a card without the tag in its border. The rows of `box` above `text_rows` show the name in large letters."""
     solid = f"{node.state}+inverse" if node.claims_to_lead else ""
     if solid:
         for y in box.rows:
@@ -40,7 +40,7 @@ def draw_card(canvas: Canvas, node: Node, box: Box, text_rows: range, *, ascii: 
     if large_rows.start in box.rows and not ascii:  # ASCII has no half blocks
         for y, text in zip(large_rows, _enlarge(node.name, len(inside)), strict=False):
             put_centred(canvas, inside, y, text, solid or node.state)
-    for y, label in zip(text_rows, (_name_label(node, len(inside)), node.role, *node.notes), strict=False):
+    for y, label in zip(text_rows, (_name_label(node, len(inside)), node.role, *node.notes, *node.tags), strict=False):
         put_centred(canvas, inside, y, label.fitted(len(inside)), solid or label.style)
     _draw_cursor(canvas, node, box, text_rows.start)
 
@@ -82,9 +82,10 @@ def find_text_rows(card_rows: range) -> range:
 
 
 def _name_label(node: Node, width: int) -> Label:
-    with_term = () if node.term is None else (f"{node.name} term {node.term}", f"{node.name} t{node.term}")
+    name = node.name + OWN_SETTINGS_MARK if node.has_own_settings else node.name
+    with_term = () if node.term is None else (f"{name} term {node.term}", f"{name} t{node.term}")
     # The instances of a server differ only at the end of their names.
-    return Label((*with_term, node.name, f"…{node.name[1 - width :]}"), "title")
+    return Label((*with_term, name, f"…{name[1 - width :]}"), "title")
 
 
 def _enlarge(name: str, width: int) -> list[str]:
@@ -119,7 +120,22 @@ def draw_border(canvas: Canvas, node: Node, box: Box) -> None:
             canvas.put_cell((x, y), dashed if node.state == "dead" else whole, node.state)
 
 
-def draw_rumor_tag(canvas: Canvas, scene: Scene, node: Node, box: Box, *, has_link: bool) -> None:
+def draw_border_tag(canvas: Canvas, scene: Scene, node: Node, box: Box, text_rows: range, *, has_link: bool) -> None:
+    """Fill the bottom border with the first tag for which the card has no row, or else with the rumor."""
+    free_rows = max(0, len(text_rows) - 2 - len(node.notes))  # after the name and the role
+    tags = node.tags[free_rows:]
+    if not tags or node.lacks_rumor or scene.is_rumor_new:
+        _draw_rumor_tag(canvas, scene, node, box, has_link=has_link)
+        return
+    width = len(box.columns) - 2
+    text = tags[0].fitted(width)
+    if cell_len(text) + 2 <= width:
+        text = f" {text} "
+    style = f"{node.state}+inverse" if node.claims_to_lead else tags[0].style
+    put_centred(canvas, box.columns, box.rows[-1], text, style)
+
+
+def _draw_rumor_tag(canvas: Canvas, scene: Scene, node: Node, box: Box, *, has_link: bool) -> None:
     """Show in the bottom border whether the node has the rumor. Without a link, name its sender."""
     noun = scene.rumor_noun
     receipt = node.receipt
@@ -156,7 +172,10 @@ def draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box) -> dict[NodeId,
         glyph, style = _chip_glyph(node)
         if width == named_width:
             canvas.put(x, y, f"{glyph}{node.name}", style)
-            canvas.put(x + 1 + cell_len(node.name), y, "?" if node.is_suspected else "", "bad")
+            if node.is_suspected:
+                canvas.put(x + 1 + cell_len(node.name), y, "?", "bad")
+            elif node.has_own_settings:
+                canvas.put(x + 1 + cell_len(node.name), y, OWN_SETTINGS_MARK, "accent")
         elif node.is_suspected and node.state in _QUIET_STATES:
             canvas.put(x, y, "?", "bad")
         else:

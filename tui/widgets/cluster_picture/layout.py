@@ -1,4 +1,4 @@
-"""Divides the picture's columns among sides and cards, and its rows among the parts below the headings."""
+"""Divides the picture's columns among sides, zones and cards, and its rows among the parts below the headings."""
 
 from collections.abc import Iterable, Sequence
 from math import ceil
@@ -16,6 +16,7 @@ LARGE_NAME_HEIGHT = 3
 _CARD_WIDTH_MAX = 22  # no note is longer
 _STAGED_CARD_WIDTH_MAX = 36  # fills 200 columns with five nodes
 _GAP_MAX = 6  # cards that are further apart no longer look like a group
+_ZONE_GAP_MAX = 3  # as wide as a wall
 _SIDE_MARGINS = 2  # a column on each end of a side, for the cross of a link that meets a wall
 _SIDE_WIDTH_MIN = CARD_WIDTH_MIN + _SIDE_MARGINS
 
@@ -25,17 +26,32 @@ class Box(NamedTuple):
     rows: range
 
 
+class PlacedZone(NamedTuple):
+    heading: Label
+    columns: range
+    chips: tuple[Node, ...]
+
+
 class PlacedSide(NamedTuple):
     heading: Label
     columns: range
     cards: dict[NodeId, range]
     chips: tuple[Node, ...]
+    zones: tuple[PlacedZone, ...] = ()
+
+    @property
+    def crowds(self) -> list[tuple[tuple[Node, ...], range]]:
+        """Each group of chips, with its columns."""
+        if self.zones:
+            return [(zone.chips, zone.columns) for zone in self.zones if zone.chips]
+        return [(self.chips, self.columns[1:])] if self.chips else []
 
 
 class Layout(NamedTuple):
     """The columns of each side, and the rows of each part. `chips` and `opinions` start with their headings."""
 
     sides: tuple[PlacedSide, ...]
+    zones: range
     upper: range
     cards: range
     lower: range
@@ -45,9 +61,12 @@ class Layout(NamedTuple):
 
 def lay_out(scene: Scene, width: int, height: int) -> Layout:
     sides = _merge_excess_sides(scene.sides, width)
-    has_cards = not scene.is_grid and height > CARD_HEIGHT_MIN
+    if _spare_width(sides, set(), CARD_WIDTH_MIN, width) < 0 or not all(side.zones for side in sides):
+        sides = [side._replace(zones=()) for side in sides]
+    zone_rows = 1 if any(side.zones for side in sides) else 0
+    has_cards = not scene.is_grid and height - zone_rows > CARD_HEIGHT_MIN
     placed = _place_sides(sides, _choose_cards(sides, width) if has_cards else set(), range(width), _CARD_WIDTH_MAX)
-    heights = _divide_rows(scene, placed, height - 1)
+    heights = {"zones": zone_rows} | _divide_rows(scene, placed, height - 1 - zone_rows)
     parts = {}
     top = 1 + (height - 1 - sum(heights.values())) // 2
     for part, rows in heights.items():
@@ -90,10 +109,28 @@ def _merge_excess_sides(sides: Sequence[Side], width: int) -> Sequence[Side]:
     return [*(side for side in sides if side in largest), merged]
 
 
+def _find_gaps(card_width: int) -> tuple[int, int]:
+    """Return the least gap between two cards, and between two zones."""
+    return (1, 2) if card_width > CARD_WIDTH_MIN + 2 else (0, 1)  # narrower cards need the column for their text
+
+
+def _needed_zone_widths(side: Side, carded: set[NodeId], card_width: int) -> list[int]:
+    gap, _ = _find_gaps(card_width)
+    # A zone without cards gets the room of one, for its heading and its chips.
+    counts = [max(1, len(carded.intersection(zone.nodes))) for zone in side.zones]
+    return [count * (card_width + gap) - gap for count in counts]
+
+
 def _needed_widths(sides: Sequence[Side], carded: set[NodeId], card_width: int) -> list[int]:
-    gap = 1 if card_width > CARD_WIDTH_MIN + 2 else 0  # narrower cards need the column for their text
-    counts = [sum(node.id in carded for node in side.nodes) for side in sides]
-    return [max(_SIDE_WIDTH_MIN, count * (card_width + gap) - gap + _SIDE_MARGINS) for count in counts]
+    gap, zone_gap = _find_gaps(card_width)
+    widths = []
+    for side in sides:
+        if side.zones:
+            inside = sum(_needed_zone_widths(side, carded, card_width)) + zone_gap * (len(side.zones) - 1)
+        else:
+            inside = sum(node.id in carded for node in side.nodes) * (card_width + gap) - gap
+        widths.append(max(_SIDE_WIDTH_MIN, inside + _SIDE_MARGINS))
+    return widths
 
 
 def _spare_width(sides: Sequence[Side], carded: set[NodeId], card_width: int, width: int) -> int:
@@ -123,22 +160,51 @@ def _place_sides(sides: Sequence[Side], carded: set[NodeId], room: range, widest
     wall_width = 3 if spare >= 2 * (len(sides) - 1) else 1
     widths = _needed_widths(sides, carded, card_width)
     loads = [len(each) for each in chips] if any(chips) else [len(side.nodes) for side in sides]
-    for _ in range(spare - (wall_width - 1) * (len(sides) - 1)):
-        most_crowded = max(range(len(sides)), key=lambda index: loads[index] / widths[index])
-        widths[most_crowded] += 1
+    _share_columns(widths, loads, spare - (wall_width - 1) * (len(sides) - 1))
     placed = []
     left = room.start
     for side, side_chips, side_width in zip(sides, chips, widths, strict=True):
         columns = range(left, left + side_width)
-        cards = _centre_cards([node.id for node in side.nodes if node.id in carded], card_width, columns)
-        placed.append(PlacedSide(side.heading, columns, cards, side_chips))
+        if side.zones:
+            placed.append(_place_zones(side, side_chips, card_width, columns))
+        else:
+            nodes = [node.id for node in side.nodes if node.id in carded]
+            cards = _centre_cards(nodes, card_width, columns, _SIDE_MARGINS)
+            placed.append(PlacedSide(side.heading, columns, cards, side_chips))
         left = columns.stop + wall_width
     return tuple(placed)
 
 
-def _centre_cards(nodes: Sequence[NodeId], card_width: int, columns: range) -> dict[NodeId, range]:
+def _share_columns(widths: list[int], loads: Sequence[int], spare: int) -> None:
+    for _ in range(spare):
+        most_crowded = max(range(len(widths)), key=lambda index: loads[index] / widths[index])
+        widths[most_crowded] += 1
+
+
+def _place_zones(side: Side, chips: tuple[Node, ...], card_width: int, columns: range) -> PlacedSide:
+    carded = {node.id for node in side.nodes} - {node.id for node in chips}
+    widths = _needed_zone_widths(side, carded, card_width)
+    free = len(columns) - _SIDE_MARGINS - sum(widths)
+    gap_count = len(widths) - 1
+    zone_gap = min(_ZONE_GAP_MAX, free // gap_count) if gap_count else 0
+    chips_by_zone = [tuple(node for node in chips if node.id in zone.nodes) for zone in side.zones]
+    # Without chips, the narrowest zone has most need of spare columns, for its heading.
+    loads = [len(each) for each in chips_by_zone] if chips else [1] * len(widths)
+    _share_columns(widths, loads, free - zone_gap * gap_count)
+    zones = []
+    cards: dict[NodeId, range] = {}
+    left = columns.start + _SIDE_MARGINS // 2
+    for zone, zone_chips, width in zip(side.zones, chips_by_zone, widths, strict=True):
+        zone_columns = range(left, left + width)
+        cards |= _centre_cards([node for node in zone.nodes if node in carded], card_width, zone_columns, 0)
+        zones.append(PlacedZone(zone.heading, zone_columns, zone_chips))
+        left = zone_columns.stop + zone_gap
+    return PlacedSide(side.heading, columns, cards, chips, tuple(zones))
+
+
+def _centre_cards(nodes: Sequence[NodeId], card_width: int, columns: range, margins: int) -> dict[NodeId, range]:
     free = len(columns) - len(nodes) * card_width
-    gap = min(_GAP_MAX, (free - _SIDE_MARGINS) // max(1, len(nodes) - 1))
+    gap = min(_GAP_MAX, (free - margins) // max(1, len(nodes) - 1))
     first = columns.start + (free - gap * (len(nodes) - 1)) // 2
     lefts = (first + index * (card_width + gap) for index in range(len(nodes)))
     return {node: range(left, left + card_width) for node, left in zip(nodes, lefts, strict=True)}
@@ -149,7 +215,7 @@ def _divide_rows(scene: Scene, sides: Sequence[PlacedSide], height: int) -> dict
     card_count = sum(len(side.cards) for side in sides)
     if not card_count:
         return heights | {"chips": height}
-    crowds = [(side.chips, len(side.columns) - 1) for side in sides if side.chips]
+    crowds = [(chips, len(columns)) for side in sides for chips, columns in side.crowds]
     glyph_rows = max((1 + ceil(len(chips) / width) for chips, width in crowds), default=0)
     name_rows = max((1 + ceil(len(chips) / max(1, width // chip_width(chips))) for chips, width in crowds), default=0)
     unused = {

@@ -7,8 +7,9 @@ from typing import NamedTuple
 
 from cluster.core.types import NodeId
 from tui.state import Row
-from tui.widgets.cluster_picture.cards import draw_card, draw_chips, draw_rumor_tag, find_text_rows, put_centred
-from tui.widgets.cluster_picture.layout import Box, Layout, PlacedSide, lay_out
+from tui.widgets.cluster_picture.cards import draw_border_tag, draw_card, draw_chips, find_text_rows, put_centred
+from tui.widgets.cluster_picture.clients import draw_clients
+from tui.widgets.cluster_picture.layout import CARD_HEIGHT_MIN, Box, Layout, PlacedSide, PlacedZone, lay_out
 from tui.widgets.cluster_picture.links import draw_links
 from tui.widgets.cluster_picture.opinions import draw_opinions
 from tui.widgets.cluster_picture.routing import LEFT_WALL, RIGHT_WALL, Route, route_links, route_tightly
@@ -17,6 +18,7 @@ from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import fit
 
 WALL_TEXT = "PARTITION"
+_HEIGHT_ABOVE_CLIENTS_MIN = CARD_HEIGHT_MIN + 3  # the two headings, and a lane of links
 _OPINIONS_TITLE = Label(("↑ SUSPECTED BY", "SUSPECTED BY", "SUSP. BY"), "heading")
 _CHIPS_TITLE = Label(("OTHER NODES", "OTHERS"), "heading")
 _CHIPS_CAPTION = Label(("◉ has the rumor  ○ lacks it  ? suspected", "◉ rumor  ? suspected", "? suspected"), "dim")
@@ -33,6 +35,15 @@ class Picture(NamedTuple):
 
 
 def draw_picture(scene: Scene, width: int, height: int, *, ascii: bool = False) -> Picture:
+    clients_height = min(1 + len(scene.clients), height - _HEIGHT_ABOVE_CLIENTS_MIN)
+    clients: list[Row] = []
+    if clients_height > 1:
+        clients = fit(draw_clients(scene.clients, width, clients_height), width, clients_height, ascii=ascii)
+    nodes = _draw_nodes(scene._replace(clients=()), width, height - len(clients), ascii=ascii)
+    return Picture([*nodes.rows, *clients], nodes.boxes)
+
+
+def _draw_nodes(scene: Scene, width: int, height: int, *, ascii: bool) -> Picture:
     # φ changes in every frame, and the rest seldom does. So the rest is drawn separately, and cached.
     without_opinions = scene._replace(opinions=None if scene.opinions is None else ())
     layout, picture = _draw_cluster(without_opinions, width, height, ascii)
@@ -62,8 +73,10 @@ def _draw_cluster(scene: Scene, width: int, height: int, ascii: bool) -> tuple[L
         if heading := side.heading.fitted(len(side.columns) - 2):
             put_centred(canvas, side.columns, 0, f" {heading} ", side.heading.style)
         boxes |= _draw_cards_and_links(canvas, scene, layout, side, ascii=ascii)
-        if side.chips:
-            boxes |= draw_chips(canvas, side.chips, Box(side.columns[1:], layout.chips[1:]))
+        for zone in side.zones:
+            _draw_zone_heading(canvas, zone, layout.zones.start)
+        for chips, columns in side.crowds:
+            boxes |= draw_chips(canvas, chips, Box(columns, layout.chips[1:]))
     if layout.chips:
         title = _CHIPS_TITLE if layout.cards else Label(("NODES",), "heading")
         _draw_rule(canvas, layout, layout.chips.start, title, _CHIPS_CAPTION if scene.has_gossip else Label())
@@ -71,6 +84,16 @@ def _draw_cluster(scene: Scene, width: int, height: int, ascii: bool) -> tuple[L
         _draw_rule(canvas, layout, layout.opinions.start, _OPINIONS_TITLE, scene.opinions_caption)
     _draw_walls(canvas, layout)
     return layout, Picture(fit(canvas.to_rows(), width, height, ascii=ascii), boxes)
+
+
+def _draw_zone_heading(canvas: Canvas, zone: PlacedZone, y: int) -> None:
+    """Draw a bracket over the zone's nodes, with its heading inside."""
+    inside = len(zone.columns) - 2
+    canvas.put(zone.columns.start, y, f"┌{'─' * inside}┐", "line")
+    text = zone.heading.fitted(inside)
+    if len(text) + 2 <= inside:
+        text = f" {text} "
+    put_centred(canvas, zone.columns, y, text, zone.heading.style)
 
 
 def _draw_cards_and_links(
@@ -85,8 +108,10 @@ def _draw_cards_and_links(
     for node in nodes:
         top = layout.upper.start if node.id in tall else layout.cards.start
         boxes[node.id] = box = Box(side.cards[node.id], range(top, layout.cards.stop))
-        draw_card(canvas, node, box, find_text_rows(layout.cards), ascii=ascii)
-        draw_rumor_tag(canvas, scene, node, box, has_link=any(route.link.target == node.id for route in rumor))
+        text_rows = find_text_rows(layout.cards)
+        draw_card(canvas, node, box, text_rows, ascii=ascii)
+        has_link = any(route.link.target == node.id for route in rumor)
+        draw_border_tag(canvas, scene, node, box, text_rows, has_link=has_link)
     draw_links(canvas, upper, layout.cards.start, is_above=True, tall=tall)
     draw_links(canvas, rumor or faults, layout.lower.start, is_above=False)
     return boxes

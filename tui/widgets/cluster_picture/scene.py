@@ -5,11 +5,12 @@ from typing import NamedTuple
 
 from rich.cells import cell_len
 
-from cluster.core.types import NodeId
+from cluster.core.types import Micros, NodeId
 from tui.widgets.cursor import Cursor
 from tui.widgets.drawing.spans import ELLIPSIS, first_cells
 
 CARDS_MAX = 16  # the links of more cards could not be told apart
+OWN_SETTINGS_MARK = "*"
 ROLE_WORDS = {
     "leader": ("LEADER",),
     "stale": ("STALE LEADER", "OLD LEADER", "STALE"),
@@ -60,6 +61,7 @@ class Node(NamedTuple):
         notes: The card's further lines, most important first.
         timer: The share of an election timeout or a pause that remains. The border drains with it.
         is_minor: Whether the node is among the first to lose its card, as a non-voter is.
+        tags: The lines that follow the notes. The first one without a row goes into the bottom border.
     """
 
     id: NodeId
@@ -75,6 +77,8 @@ class Node(NamedTuple):
     is_minor: bool = False
     cursor: Cursor = Cursor()
     has_heavy_timer: bool = False
+    tags: tuple[Label, ...] = ()
+    has_own_settings: bool = False
 
     @property
     def claims_to_lead(self) -> bool:
@@ -117,9 +121,35 @@ class Message(NamedTuple):
     is_lost: bool = False
 
 
+class Zone(NamedTuple):
+    """The nodes of one zone that are on one side."""
+
+    heading: Label
+    nodes: tuple[NodeId, ...]
+
+
 class Side(NamedTuple):
+    """`zones` is empty, or has all of the `nodes` in their order."""
+
     heading: Label
     nodes: tuple[Node, ...]
+    zones: tuple[Zone, ...] = ()
+
+
+class LatencyPart(NamedTuple):
+    label: Label
+    duration_us: Micros
+
+
+class ClientGroup(NamedTuple):
+    """The clients of one zone. `parts` add up to `write_us`. A `problem` is shown instead of the latencies."""
+
+    zone: str
+    names: Label
+    write_us: Micros | None = None
+    read_us: Micros | None = None
+    parts: tuple[LatencyPart, ...] = ()
+    problem: Label | None = None
 
 
 class Opinion(NamedTuple):
@@ -150,6 +180,7 @@ class Scene(NamedTuple):
         opinions: The opinions about each node, or None if the cluster has no failure detector.
         opinions_caption: Explains the opinions' values.
         is_grid: Whether every node is a chip.
+        is_rumor_new: Whether the rumor takes the cards' bottom borders from their tags.
     """
 
     sides: tuple[Side, ...]
@@ -161,6 +192,8 @@ class Scene(NamedTuple):
     opinions: tuple[tuple[NodeId, tuple[Opinion, ...]], ...] | None = None
     opinions_caption: Label = Label()
     is_grid: bool = False
+    is_rumor_new: bool = False
+    clients: tuple[ClientGroup, ...] = ()
 
     @property
     def nodes(self) -> list[Node]:

@@ -31,6 +31,7 @@ from cluster.telemetry.queries.quorum import (
     voters_of,
 )
 from cluster.telemetry.queries.roster import current_members
+from cluster.telemetry.queries.zones import find_commit_path, list_lost_zones
 from cluster.telemetry.reducers import overload
 from cluster.telemetry.reducers.freeze import lab_us
 from cluster.telemetry.view import ClusterView, SuspicionCause
@@ -40,6 +41,7 @@ from tui.modes.lab.panes import hints
 from tui.modes.lab.panes.detector.advice import advise
 from tui.modes.lab.panes.hints import Hint, wrap_with_hints
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
+from tui.modes.lab.panes.zone_sentences import describe_loss, describe_write
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states
 from tui.widgets.drawing.spans import count, duration, fit, join_names
@@ -325,6 +327,14 @@ def _narrate_leader_disk_stalled(view: ClusterView) -> Span | None:
     return Span(f"This machine's disk is slow, and delays the writes of leader {leader}. No fault causes that.", "warn")
 
 
+def _narrate_zone_lost(view: ClusterView) -> Span | None:
+    path = find_commit_path(view)
+    if path is None or not (lost := list_lost_zones(view, path.leader)):
+        return None
+    tolerance = _describe_spare_voters(view)
+    return Span(f"{describe_loss(view, path, lost)} {tolerance[0].upper()}{tolerance[1:]}.", "warn")
+
+
 def _narrate_network_partitioned(view: ClusterView) -> Span | None:
     blocked = blocked_links(view)
     if not blocked:
@@ -500,6 +510,10 @@ def _narrate_healthy(view: ClusterView) -> Span | None:
         return Span(
             f"{leader.node} is the leader in term {leader.term}. {bugs}. Inject faults and watch the checks.", "warn"
         )
+    if path := find_commit_path(view):
+        return Span(
+            f"Healthy: {leader.node} leads from {view.zones.zone_of(leader.node)}. {describe_write(view, path)}", "good"
+        )
     durable = f"Every acknowledged write is on at least {count(quorum_size(view), 'disk')}."
     return Span(f"Healthy: {leader.node} is the leader in term {leader.term}. {durable}", "good")
 
@@ -519,6 +533,7 @@ RULES: tuple[Rule, ...] = (
     _narrate_stale_leader,
     _narrate_leader_disk_stalled,
     _narrate_recently_tuned,
+    _narrate_zone_lost,
     _narrate_network_partitioned,
     _narrate_nodes_paused,
     _narrate_pause_advice,
@@ -538,6 +553,7 @@ STEPS: dict[Rule, tuple[hints.Step, ...]] = {
     _narrate_leaderless: (hints.SHOW_RAFT,),
     _narrate_no_write_commits: (hints.SHOW_RAFT,),
     _narrate_pause_advice: hints.ADVICE_STEPS,
+    _narrate_zone_lost: (hints.HEAL,),
     _narrate_network_partitioned: (hints.HEAL,),
     _narrate_nodes_paused: (hints.SHOW_CHART, hints.HEAL),
     _narrate_nodes_down: (hints.RESTART,),
@@ -576,9 +592,12 @@ def _describe_leader(view: ClusterView) -> str:
 def _describe_fault_tolerance(view: ClusterView) -> str:
     """Describe how many more voter failures the cluster tolerates."""
     usable = cluster_status(view).voters
-    spare = usable.found - usable.needed
-    tolerance = (
-        "one more failure stops all writes" if spare == 0 else f"the cluster tolerates {count(spare, 'more failure')}"
-    )
     condition = "are running" if usable == count_voters(view, running_voters(view)) else "can write"
-    return f"{usable} voters {condition}: {tolerance}."
+    return f"{usable} voters {condition}: {_describe_spare_voters(view)}."
+
+
+def _describe_spare_voters(view: ClusterView) -> str:
+    usable = cluster_status(view).voters
+    if spare := usable.found - usable.needed:
+        return f"the cluster tolerates {count(spare, 'more failure')}"
+    return "one more failure stops all writes"

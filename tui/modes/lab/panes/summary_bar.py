@@ -75,6 +75,8 @@ def _describe_leader(view: ClusterView, overview: Overview) -> Label:
         return Label((f"{full}, no writes: {problem}", f"{full}, no writes", f"{short}, no writes"), "bad")
     if stale := " ".join(map(view.name_of, overview.nodes_in_state("stale"))):
         return Label((f"{full}, ◆ {stale} stale", full, short), "leader")
+    if zone := view.zones.zone_of(leaders[0]):
+        return Label((f"{full} from {zone}", full, short), "leader")
     return Label((full, short), "leader")
 
 

@@ -79,7 +79,7 @@ def _build_parts(view: ClusterView, ui: UiState) -> list[TitlePart]:
         TitlePart(0, 0, _render_mode(view, ui)),
         TitlePart(4, 4, _render_fault_count(view)),
         TitlePart(6, -1, [[Span("faultline", "title")]]),
-        TitlePart(7, 5, [[Span(count(len(view.nodes), "node"), "dim")]]),
+        TitlePart(7, 5, _render_size(view)),
     ]
     if lab is not None:
         parts += [] if ui.presenting else [TitlePart(8, 1, [[Span(f"seed {lab.seed}", "dim")]])]
@@ -107,6 +107,13 @@ def _build_parts(view: ClusterView, ui: UiState) -> list[TitlePart]:
     elif ui.mode == "LIVE" and not ui.armed:
         parts.append(TitlePart(2, 3, [[Span("disarmed", "warn")]]))
     return parts
+
+
+def _render_size(view: ClusterView) -> list[list[Span]]:
+    wordings = [count(len(view.nodes), "node")]
+    if view.zones:
+        wordings.insert(0, f"{wordings[0]} in {count(len(view.zones.names), 'zone')}")
+    return [[Span(wording, "dim")] for wording in wordings]
 
 
 def _render_fault_count(view: ClusterView) -> list[list[Span]]:

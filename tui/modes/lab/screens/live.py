@@ -23,6 +23,7 @@ PICTURE_PANE = Pane("topology", "CLUSTER")
 EVENT_PANES = (Pane("story", story.TITLE), Pane("events", "ALL EVENTS"))
 _PICTURE_WIDTH_MIN = 80  # five full cards and a wall
 _PICTURE_HEIGHT_MIN = 13  # has every part of the picture, and leaves the story five rows at 80x24
+_ZONED_PICTURE_HEIGHT_MIN = 14  # the same with the clients of three zones, and a row less for the story
 _STORY_WIDTH_MIN = 40  # fits "+531 ms φ n3 n4 n5 suspect n1 n2"
 _STORY_HEIGHT_MIN = 4
 _STORY_HEIGHT = 16  # three actions with their effects
@@ -130,7 +131,8 @@ class LiveScreen(LabScreen):
             others = [table for table in tables if table not in regions]
             regions |= _side_by_side(strip, others[: max(1, strip.width // _TABLE_WIDTH_MIN)])
         if not is_beside:
-            height = max(_PICTURE_HEIGHT_MIN, min(self.PICTURE_HEIGHT, body.height * 2 // 3))
+            height_min = _ZONED_PICTURE_HEIGHT_MIN if view.zones else _PICTURE_HEIGHT_MIN
+            height = max(height_min, min(self.PICTURE_HEIGHT, body.height * 2 // 3))
             body, regions[log] = body.split_horizontal(max(1, min(height, body.height - _STORY_HEIGHT_MIN)))
         return regions | {PICTURE_PANE.name: body}
 

@@ -2,12 +2,16 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator
+from itertools import groupby
 
-from cluster.core.types import NodeId, sorted_by_number
+from cluster.core.types import SECOND, NodeId, sorted_by_number
+from cluster.telemetry.queries.zones import find_zone_named_by
+from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import fault_remaining_us, time_in_process_state_us
 from tui.modes.lab.overview import Overview
 from tui.modes.lab.panes.live.fault_labels import CUT, label_faults
+from tui.modes.lab.panes.live.zone_labels import label_settings, label_zone, list_client_groups
 from tui.modes.lab.state import LabState
 from tui.state import Span, UiState
 from tui.widgets.cluster_picture.picture import Picture, draw_picture
@@ -22,16 +26,20 @@ from tui.widgets.cluster_picture.scene import (
     Scene,
     Side,
     Stroke,
+    Zone,
     label_role,
 )
 from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.drawing.spans import duration, fit
 
+_RUMOR_NEW_US = 5 * SECOND  # enough to watch it spread, and to read who told whom
+
 
 def group_by_side(view: ClusterView) -> dict[int, list[NodeId]]:
     """Return each side's nodes from left to right. Sides are in the order of their first nodes, so few cards move."""
+    positions = {node: index for index, zone in enumerate(view.zones.zones) for node in zone.nodes}
     sides: dict[int, list[NodeId]] = {}
-    for node in sorted_by_number(view.nodes):
+    for node in sorted(sorted_by_number(view.nodes), key=lambda node: positions.get(node, len(positions))):
         sides.setdefault(view.nodes[node].side, []).append(node)
     return sides
 
@@ -67,6 +75,10 @@ class SceneBuilder(ABC):
     def find_election_timer(self, node: NodeId) -> float | None:
         return None
 
+    def list_tags(self, node: NodeId) -> Iterator[Label]:
+        if settings := self.view.places.settings_of(node):
+            yield label_settings(settings)
+
     def draw(self, width: int, height: int) -> Picture:
         if not self.view.nodes:
             return Picture(fit([[Span(" no nodes yet", "dim")]], width, height, ascii=self._ui.ascii), {})
@@ -78,7 +90,11 @@ class SceneBuilder(ABC):
         detailed = {*next(each for each in candidates if len(each) <= CARDS_MAX)}
         detailed.update(self.overview.nodes_in_state("leader", "stale"))
         sides = tuple(
-            Side(self.describe_side(index, nodes), tuple(self._describe(node, node in detailed) for node in nodes))
+            Side(
+                self.describe_side(index, nodes),
+                tuple(self._describe(node, node in detailed) for node in nodes),
+                tuple(self._list_zones(nodes)),
+            )
             for index, nodes in group_by_side(self.view).items()
         )
         links = tuple(self._list_protocol_links(detailed))
@@ -93,7 +109,19 @@ class SceneBuilder(ABC):
             opinions=None if caption is None else tuple((node, self._list_opinions(node)) for node in sorted(detailed)),
             opinions_caption=caption or Label(),
             is_grid=self._state.layout == "grid",
+            is_rumor_new=any(lab_age_us(self.view, each.began_us) < _RUMOR_NEW_US for each in self.view.rumours[-1:]),
+            clients=tuple(list_client_groups(self.view)),
         )
+
+    def _list_zones(self, nodes: list[NodeId]) -> Iterator[Zone]:
+        if not self.view.zones:
+            return
+        target = find_zone_named_by(self.view, self._state.marked_nodes)
+        for name, members in groupby(nodes, self.view.zones.zone_of):
+            heading = label_zone(self.view, name) if name else Label(("no zone",), "dim")
+            if name and name == target:
+                heading = heading._replace(style="cursor")
+            yield Zone(heading, tuple(members))
 
     def _describe(self, node: NodeId, is_detailed: bool) -> Node:
         spread = self.overview.spread
@@ -109,6 +137,7 @@ class SceneBuilder(ABC):
             is_suspected=suspicion is not None and suspicion.is_majority,
             is_minor=node not in self.members,
             cursor=self._state.selection.cursor_at(node),
+            has_own_settings=bool(self.view.places.settings_of(node)),
         )
         return self._add_details(chip) if is_detailed else chip
 
@@ -124,7 +153,8 @@ class SceneBuilder(ABC):
             timer = self.find_election_timer(node.id)
             notes += self.list_notes(node.id)
         role = label_role(node_glyph(node.state, self._ui.ascii), self.name_role(node.id), node.state)
-        return node._replace(role=role, term=self.overview.terms.get(node.id), notes=tuple(notes), timer=timer)
+        term = self.overview.terms.get(node.id)
+        return node._replace(role=role, term=term, notes=tuple(notes), timer=timer, tags=tuple(self.list_tags(node.id)))
 
     def _pause_remaining_us(self, node: NodeId) -> int:
         faults = (active.fault for active in self.view.faults.values())

@@ -4,7 +4,9 @@ from collections.abc import Iterator
 
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import NodeState
+from cluster.telemetry.queries.node_settings import find_policy
 from cluster.telemetry.queries.quorum import QUORUM, cluster_status, current_leader, quorum_statuses, voters_of
+from cluster.telemetry.queries.zones import find_commit_path
 from cluster.telemetry.reducers.partition_sides import dropped_between_sides
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
@@ -12,6 +14,7 @@ from tui.modes.lab.overview import build_overview
 from tui.modes.lab.panes.causes import DISK_BUSY_US
 from tui.modes.lab.panes.live.nodes import LAG_ENTRIES_MAX, QUORUM_STYLES, describe_pending_membership_change
 from tui.modes.lab.panes.live.scene_builder import SceneBuilder
+from tui.modes.lab.panes.live.zone_labels import describe_commit, label_acknowledgement, label_quorum_part
 from tui.modes.lab.panes.suspicion import NO_EVIDENCE, convicted_peers, format_phi, reported_phi_tenths
 from tui.modes.lab.state import is_in_debugger
 from tui.state import Row, UiState
@@ -30,6 +33,7 @@ class LabSceneBuilder(SceneBuilder):
         super().__init__(view, ui, build_overview(view, ui), [node for node in view.nodes if node in members])
         self._nodes = tuple(view.nodes)
         self._threshold = view.lab.threshold if view.lab else 0
+        self._path = find_commit_path(view)
         samples = view.series[-_RATE_SAMPLES:]
         self._writes_per_s = sum(sample.commit_per_s for sample in samples) / max(1, len(samples))
 
@@ -39,9 +43,14 @@ class LabSceneBuilder(SceneBuilder):
         usable, total = quorum.voters
         status = f"{glyph} {quorum.status}"
         full = f"{status}  {usable} of {total} voters"
-        wordings = (full, f"{status} {usable}/{total}", status, f"{glyph} {usable}/{total}")
+        short = f"{status} {usable}/{total}"
+        wordings = (full, short, status, f"{glyph} {usable}/{total}")
+        style = f"{QUORUM_STYLES[quorum.status]}+bold"
+        if quorum.status == QUORUM and self._path is not None:
+            commits = describe_commit(self.view, self._path)
+            return Label((*(f"{head}, {commit}" for commit in commits for head in (full, short)), *wordings), style)
         detail = "can write" if quorum.status == QUORUM else quorum.reason or self._describe_drops(index)
-        return Label((f"{full}, {detail}", *wordings) if detail else wordings, f"{QUORUM_STYLES[quorum.status]}+bold")
+        return Label((f"{full}, {detail}", *wordings) if detail else wordings, style)
 
     def _describe_drops(self, side: int) -> str:
         drops = dropped_between_sides(self.view) if is_partitioned(self.view) else {}
@@ -50,6 +59,8 @@ class LabSceneBuilder(SceneBuilder):
 
     def describe_detector(self) -> Label:
         threshold = f"{self._threshold:g}"
+        if any(each.setting in ("threshold", "decider") for each in self.view.places.settings):
+            return Label(("each observer applies its own settings", "settings differ"), "dim")
         if self.view.lab and self.view.lab.detector == "timeout":
             return Label(("a fixed timeout decides",), "dim")
         return Label(
@@ -68,7 +79,7 @@ class LabSceneBuilder(SceneBuilder):
         tenths = reported_phi_tenths(node.state, self._nodes)[self._nodes.index(peer)]
         if tenths == NO_EVIDENCE:
             return None
-        level = tenths / max(1, 10 * self._threshold)
+        level = tenths / max(1, 10 * find_policy(self.view, observer).detect.threshold)
         return Opinion(observer, format_phi(tenths), suspects=peer in convicted_peers(node.state), level=level)
 
     def name_role(self, node: NodeId) -> tuple[str, ...]:
@@ -78,14 +89,21 @@ class LabSceneBuilder(SceneBuilder):
         return super().name_role(node)
 
     def find_election_timer(self, node: NodeId) -> float | None:
-        lab = self.view.lab
         state = self.view.nodes[node].state
-        if lab is None or state is None or state.role != "follower":
+        if state is None or state.role != "follower":
             return None
+        timeout_us = find_policy(self.view, node).raft.election_min_us
+        heartbeat_us = find_policy(self.view, state.leader or "").raft.heartbeat_us
         # Each heartbeat resets the timer. Show it only once one is overdue, or every healthy border would flicker.
-        if 0 < state.election_in_us < lab.election_min_us - 2 * lab.heartbeat_us:
-            return state.election_in_us / lab.election_min_us
+        if 0 < state.election_in_us < timeout_us - 2 * heartbeat_us:
+            return state.election_in_us / timeout_us
         return None
+
+    def list_tags(self, node: NodeId) -> Iterator[Label]:
+        path = self._path
+        if path is not None and path.is_certain and node in path.acks_us and node != path.leader:
+            yield label_quorum_part(path, node)
+        yield from super().list_tags(node)
 
     def list_notes(self, node: NodeId) -> Iterator[Label]:
         state = self.view.nodes[node].state
@@ -111,13 +129,17 @@ class LabSceneBuilder(SceneBuilder):
         if follower.disk_busy_us <= DISK_BUSY_US:  # it has stored what it knows, even if its responses are lost or late
             stored = max(stored, follower.commit)
         behind = leader.commit - stored
-        # At a high rate, the entries of one heartbeat interval are normally in flight.
-        in_flight = self._writes_per_s * (self.view.lab.heartbeat_us if self.view.lab else 0) / SECOND
+        # At a high rate, the entries of one heartbeat interval and one round trip are normally in flight.
+        flight_us = find_policy(self.view, leader.node).raft.heartbeat_us
+        flight_us += 2 * self.view.zones.one_way_us(leader.node, follower.node)
+        in_flight = self._writes_per_s * flight_us / SECOND
         if behind > LAG_ENTRIES_MAX + in_flight:
             return Label((f"{behind} behind", f"-{behind}"), "warn")
         is_walled = self.view.nodes[follower.node].side != self.view.nodes[leader.node].side
         if is_walled or self.overview.states[follower.node] == "candidate":
             return Label(("no leader", ""), "dim")
+        if self._path is not None and follower.node in self._path.acks_us:
+            return self._describe_healthy(follower, label_acknowledgement(self._path.acks_us[follower.node]))
         return self._describe_healthy(follower, Label(("in sync", "synced"), "dim"))
 
     def _describe_healthy(self, state: NodeState, trend: Label) -> Label:
