@@ -166,21 +166,23 @@ class _Draft:
                 raise UsageError(f"the zone {zones.zone_of(node)} has {node}, which is not a node of this cluster")
 
 
-def parse_zones(option: str, nodes: Sequence[NodeId] = ()) -> Zones:
+def parse_zones(option: str, nodes: Sequence[NodeId] = (), origin: str = "--zones") -> Zones:
     """Parse the value of `--zones`, which may be empty. Raise a one-line `UsageError` if it is invalid.
 
-    `nodes` are the cluster's nodes, if the user has chosen their number. Otherwise the zones decide it.
+    `nodes` are the cluster's nodes, if the user has chosen their number. Otherwise the zones decide it. `origin`
+    names the option in an error.
     """
-    return read_zones(option, "", "script", nodes).zones
+    return read_zones(option, "", "script", nodes, origin).zones
 
 
-def read_zones(option: str, script: str, name: str, nodes: Sequence[NodeId] = ()) -> ZonedScript:
+def read_zones(
+    option: str, script: str, name: str, nodes: Sequence[NodeId] = (), origin: str = "--zones"
+) -> ZonedScript:
     """Combine `--zones` with the lines of a script that declare zones. Either may be empty.
 
-    `name` is the script's name in error messages, and `nodes` is as in `parse_zones`.
+    `name` is the script's name in error messages, and the other arguments are as in `parse_zones`.
     """
     draft = _Draft(nodes)
-    origin = "--zones"
     if option:
         _add_from(origin, draft, f"zones {option}")
     lines = split_script(script, name)

@@ -5,6 +5,7 @@ from difflib import get_close_matches
 from typing import NamedTuple
 
 from cluster.commands import model, parse
+from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.quantities import parse_duration
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
@@ -26,7 +27,7 @@ class MessageRule(NamedTuple):
 Direction = LabCommand | Request | MessageRule | Condition  # a `Condition` stands for `to CONDITION`
 
 
-def parse_direction(line: str, earlier: Mapping[str, Lookup]) -> Direction:
+def parse_direction(line: str, earlier: Mapping[str, Lookup], dialect: Dialect = LAB) -> Direction:
     """Parse a line, given the values of earlier steps. Raise `UsageError` if it is invalid."""
     verb, rest = _split_first_word(line)
     if verb == "to":
@@ -36,16 +37,25 @@ def parse_direction(line: str, earlier: Mapping[str, Lookup]) -> Direction:
         return MessageRule(_parse_messages(rest))
     if verb == "via":
         target, request = _split_first_word(rest)
-        if not request or not isinstance(command := parse(request), model.Put | model.Get):
+        if not request or not isinstance(command := parse(request, dialect), model.Put | model.Get):
             raise UsageError("expected a node and a request, as in 'via n1 get color'")
-        return Request(command, target)
+        return _build_request(command, target)
     if verb == "delay" and _names_message(rest):  # otherwise it is the alias of `latency`
         messages, _, duration = " ".join(rest.split()).rpartition(" ")
         if not (delay_us := parse_duration(duration)):
             raise UsageError("expected a duration at the end, as in 'delay RequestVote to n3 50ms'")
         return MessageRule(_parse_messages(messages), delay_us)
-    command = parse(fill(line, earlier))
-    return Request(command) if isinstance(command, model.Put | model.Get) else LabCommand(command)
+    command = parse(fill(line, earlier), dialect)
+    return _build_request(command) if isinstance(command, model.Put | model.Get) else LabCommand(command)
+
+
+def _build_request(command: model.Put | model.Get, via: str = "") -> Request:
+    if command.zone:
+        raise UsageError("the client of a simulated talk is always next to its node, so leave out 'from'")
+    at = command.node if isinstance(command, model.Get) else ""
+    if via and at:
+        raise UsageError("name the node with either 'via' or 'at'")
+    return Request(command, via or at or "leader")
 
 
 def _split_first_word(text: str) -> tuple[str, str]:

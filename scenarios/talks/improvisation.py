@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from cluster.commands.dialect import zoned_dialect
 from cluster.core.types import MS, Micros
 from cluster.sim.branches.staged_run import Action, StagedRun, StartTimers, StepListener
 from cluster.telemetry.tracing.input_kinds import GOSSIP, HEARTBEAT, HEARTBEAT_RESPONSE, TIMER
@@ -10,7 +11,7 @@ from scenarios.talks.scenes import Scene, choose_why_topic
 from scenarios.talks.simulated import CommandSequence, cut_footage, fork_scene
 
 _ROUTINE_INPUTS: Final = (GOSSIP, HEARTBEAT, HEARTBEAT_RESPONSE, TIMER)
-_QUIET_US: Final[Micros] = 5 * MS  # many round trips
+_QUIET_US: Final[Micros] = 5 * MS  # many round trips within a zone
 
 
 def improvise(scene: Scene, step: int, action: Action | str | None, on_step: StepListener | None = None) -> Scene:
@@ -25,7 +26,7 @@ def improvise(scene: Scene, step: int, action: Action | str | None, on_step: Ste
         run.act(StartTimers())
     step, began_us = run.steps_available, run.now_us
     if isinstance(action, str):
-        check_direction(action, list(run.nodes), {})
+        check_direction(action, list(run.nodes), {}, zoned_dialect(run.setup.zones))
         CommandSequence(run, {}, scene.focus.peer).play([action])
     elif action is not None:
         run.act(action)
@@ -49,5 +50,7 @@ def _run_until_quiet(run: StagedRun) -> None:
     for step in run.run_for(run.setup.policy.raft.election_max_us):
         if any(turn.input_kind not in _ROUTINE_INPUTS for turn in run.trace.turns_at(step)):
             active_us = run.now_us
-        elif active_us is not None and run.now_us - active_us >= _QUIET_US:
+        elif (
+            active_us is not None and run.now_us - active_us >= _QUIET_US + run.read_view().zones.longest_round_trip_us
+        ):
             return

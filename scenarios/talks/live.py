@@ -79,7 +79,7 @@ class LivePerformance(LabCommander):
     async def execute(self, text: str) -> CommandDone:
         """Raise `TimeoutError` if the lab does not respond. An `expect` command also gets the time that it asks for."""
         self.progress = f"running '{text}'"
-        command = parse(text)
+        command = parse(text, self.view.dialect)
         asked_s = command.window_us / SECOND if isinstance(command, model.Expect) else 0
         async with asyncio.timeout((STEP_TIMEOUT_S + asked_s) / self.view.plan.pace):
             return await super().execute(text)
@@ -92,7 +92,7 @@ class LivePerformance(LabCommander):
         super().handle_batch(batch)
         for event in batch:
             if isinstance(event, CommandDone) and event.ok and event.client_name in self.view.clients:
-                if isinstance(command := parse(event.text), model.SetSetting):
+                if isinstance(command := parse(event.text, self.view.dialect), model.SetSetting):
                     self._changed_settings.append(command.setting)
                 if event.client_name != self.session.name:
                     self._run = None
@@ -111,6 +111,7 @@ class LivePerformance(LabCommander):
         for setting in reversed(dict.fromkeys(self._changed_settings)):
             await self._require(f"set {setting} {format_setting(policy, setting)}")
         self._changed_settings.clear()
+        await self._restore_zones()
         commands = self._talk.list_part_commands(part_start)
         for command in commands:
             if isinstance(command, model.SetSetting):  # before the reset, which restarts the nodes
@@ -128,6 +129,15 @@ class LivePerformance(LabCommander):
             if isinstance(command, model.Tune):  # after the reset, which reverts tuning
                 await self._require(command.canonical())
 
+    async def _restore_zones(self) -> None:
+        """Give the lab the talk's round trips and clients again, because `reset` keeps those of the last part."""
+        zones = self._talk.build_zones()
+        for trip in zones.round_trips:
+            if trip not in self.view.zones.round_trips:
+                await self._require(model.SetRoundTrip(trip).canonical())
+        if zones.clients_in != self.view.zones.clients_in:
+            await self._require(model.PlaceClients(zones.clients_in).canonical())
+
     async def _run_step(self, step: Step) -> Scene:
         run = self._run
         if run is None:
@@ -135,14 +145,14 @@ class LivePerformance(LabCommander):
         await self.execute("resume")
         for line in step.prepare:
             await self._require(fill(line, collect_values(self._scenes)))
-        take = Take(step, self._scenes, run, (await self._require(START_MARKER)).at_us)
+        take = Take(step, self._scenes, run, (await self._require(START_MARKER)).at_us, self.view.dialect)
         lines = [fill(line, collect_values(self._scenes)) for line in step.do]
         for line in lines[:-1]:
             await self._require(line)
         reason = ""
         if step.rejection:
             reason = read_rejection(await self.execute(lines[-1]))
-        elif lines and step.until and isinstance(parse(lines[-1]), model.Put | model.Get):
+        elif lines and step.until and isinstance(parse(lines[-1], self.view.dialect), model.Put | model.Get):
             await self.session.submit(lines[-1])  # the step may be about a request that cannot complete
         elif lines:
             await self._require(lines[-1])
@@ -173,7 +183,7 @@ class LivePerformance(LabCommander):
 
     async def _require(self, line: str) -> CommandDone:
         """Run a command, and wait until it is in effect. Raise `UsageError` if it fails."""
-        command = parse(line)
+        command = parse(line, self.view.dialect)
         sent_us = now_us()
         done = await self.execute(line)
         if reason := read_rejection(done):

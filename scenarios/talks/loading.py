@@ -10,6 +10,8 @@ import msgspec
 
 from cluster.commands import model, parse
 from cluster.commands.command import check_resolvable
+from cluster.commands.dialect import Dialect
+from cluster.commands.targets import format_zone
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, NodeId
@@ -30,7 +32,7 @@ from scenarios.talks.scenes import STEP_TIMEOUT_S
 from scenarios.talks.talk import Step, Talk
 from scenarios.talks.values import PLACEHOLDER, VALUES, Lookup, Value, fill
 
-SHIPPED_TALKS: Final = ("raft", "raft-safety", "gossip", "phi")
+SHIPPED_TALKS: Final = ("raft", "raft-safety", "gossip", "phi", "regions")
 TEXT_CHARS_MAX: Final = 280  # four lines at 80 columns
 _RESERVED_COMMANDS: Final = (model.Freeze, model.Thaw, model.RunTo, model.Messages, model.Keep)
 _SIMULATED_VERBS: Final = ("drop", "via")
@@ -74,6 +76,7 @@ def _read_example(name: str) -> Value:
 
 
 def _check_talk(talk: Talk) -> None:
+    dialect = talk.dialect
     with _locate_errors("set"):
         spec = talk.build_lab_spec()
     check_spec(spec)
@@ -92,28 +95,32 @@ def _check_talk(talk: Talk) -> None:
                     talk.build_policy(number - 1)
                 elif step.settings:
                     raise UsageError("only the first step of a part can have settings")
-            _check_step(step, nodes, earlier, is_simulated=talk.simulated)
+            _check_step(step, nodes, earlier, dialect, is_simulated=talk.simulated)
             if step.id and (step.id.lower() in earlier or not step.id.isidentifier()):
                 raise UsageError(f"id: expected a word that no other step of this part uses, not {step.id[:40]!r}")
         if step.id:
             earlier[step.id.lower()] = _read_example
 
 
-def _check_step(step: Step, nodes: list[NodeId], earlier: Mapping[str, Lookup], *, is_simulated: bool) -> None:
+def _check_step(
+    step: Step, nodes: list[NodeId], earlier: Mapping[str, Lookup], dialect: Dialect, *, is_simulated: bool
+) -> None:
     """Check a step, and append the nodes that it adds to `nodes`."""
     check_line = check_direction if is_simulated else _check_command
     for key, lines in (("prepare", step.prepare), ("do", step.do)):
         for line in lines:
             with _locate_errors(f"{key} {line[:40]!r}"):
-                check_line(line, nodes, earlier)
+                check_line(line, nodes, earlier, dialect)
     if step.rejection:
         with _locate_errors("rejection"):
             _check_text(step.rejection, earlier)
-            last = parse_direction(step.do[-1], earlier) if step.do else None
+            last = parse_direction(step.do[-1], earlier, dialect) if step.do else None
             if not isinstance(last, LabCommand) or isinstance(last.command, model.Expect):
                 raise UsageError("`do` must end with a command such as 'remove n1', not with a request or a wait")
     # A duration includes the time that an `expect` command takes, but the step's timeout starts after it.
-    has_waited = not is_simulated and any(isinstance(parse(fill(line, earlier)), model.Expect) for line in step.do)
+    has_waited = not is_simulated and any(
+        isinstance(parse(fill(line, earlier), dialect), model.Expect) for line in step.do
+    )
     for key, texts in (("until", [step.until] if step.until else []), ("expect", step.expect)):
         for text in texts:
             with _locate_errors(f"{key} {text[:40]!r}"):
@@ -127,11 +134,11 @@ def _check_step(step: Step, nodes: list[NodeId], earlier: Mapping[str, Lookup], 
         _check_text(step.caption, {**earlier, "": _read_example})
 
 
-def _check_command(line: str, nodes: list[NodeId], earlier: Mapping[str, Lookup]) -> None:
+def _check_command(line: str, nodes: list[NodeId], earlier: Mapping[str, Lookup], dialect: Dialect) -> None:
     _check_text(line, earlier)
     if line.lower().partition(" ")[0] in _SIMULATED_VERBS:
         raise UsageError("this command needs `simulated = true`")
-    command = parse(fill(line, earlier))
+    command = parse(fill(line, earlier), dialect)
     if isinstance(command.command if isinstance(command, model.Repeat) else command, _RESERVED_COMMANDS):
         raise UsageError("a talk freezes, resumes, traces and stops the lab itself; use `until` to stop at an event")
     if isinstance(command, model.Add):
@@ -139,25 +146,25 @@ def _check_command(line: str, nodes: list[NodeId], earlier: Mapping[str, Lookup]
     elif isinstance(command, model.Replace):
         nodes += [command.node] if command.node not in nodes else []
     elif line == fill(line, earlier):  # example values could make two different nodes look the same
-        check_resolvable(command, nodes)
+        check_resolvable(command, nodes, dialect.zones)
 
 
-def check_direction(line: str, nodes: list[NodeId], earlier: Mapping[str, Lookup]) -> None:
+def check_direction(line: str, nodes: list[NodeId], earlier: Mapping[str, Lookup], dialect: Dialect) -> None:
     """Raise `UsageError` if a simulated talk could never run this line."""
     _check_text(line, {**earlier, "": _read_example})
-    match parse_direction(line, earlier):
+    match parse_direction(line, earlier, dialect):
         case Condition() as condition:
             _check_condition(condition, nodes, is_until=True)
         case MessageRule(pattern=pattern):
             _check_pattern(pattern, nodes)
         case Request(target=target):
-            _check_node(target, [*nodes, "leader"])
+            _check_node(target, [*nodes, "leader", *map(format_zone, dialect.zones.names)])
         case LabCommand(command=command):
             if isinstance(command, _LIVE_COMMANDS):
                 raise UsageError(f"a simulated talk has no '{command.verb}'")
-            if not isinstance(command, model.SetSetting) and (reason := unsupported_reason(command, nodes)):
+            if reason := unsupported_reason(command, nodes):
                 raise UsageError(reason.replace("--nodes", "`nodes`"))
-            _check_command(line, nodes, earlier)
+            _check_command(line, nodes, earlier, dialect)
 
 
 def _check_condition(condition: Condition, nodes: list[NodeId], *, is_until: bool, has_waited: bool = False) -> None:

@@ -32,6 +32,7 @@ def recording_path(talk: Talk, runs_dir: Path) -> Path:
     script = msgspec.json.encode((talk.nodes, talk.voters, talk.profile, talk.settings, talk.part_starts, actions))
     if not talk.retries:
         script += b"no retries"
+    script += talk.zones.encode()
     if any(step.settings for step in talk.steps):
         script += msgspec.json.encode([step.settings for step in talk.steps])
     return runs_dir / "talks" / f"{hashlib.sha256(script).hexdigest()[:16]}.flt"
@@ -121,7 +122,7 @@ class RecordedPerformance:
                 elif isinstance(event, CommandDone) and event.text == END_MARKER and len(scenes) < len(steps):
                     earlier = scenes[self._talk.start_of_part(len(scenes)) :]
                     try:
-                        take = Take(steps[len(scenes)], earlier, run, began_us)
+                        take = Take(steps[len(scenes)], earlier, run, began_us, view.dialect)
                         scenes.append(take.build_scene(event.at_us, view, reason))
                     except UsageError as error:
                         raise UsageError(f"step {len(scenes) + 1} of the recording: {error}") from None

@@ -5,6 +5,7 @@ from functools import cache
 from typing import Final, NamedTuple
 
 from cluster.commands import model, parse
+from cluster.commands.dialect import LAB, Dialect
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.debugger.answers.violations import list_violations
@@ -159,8 +160,11 @@ def choose_why_topic(footage: Footage, focus: Focus, conditions: Sequence[Condit
 class Take:
     """A live step that began at the host time `began_us`, after the `earlier` scenes of its part."""
 
-    def __init__(self, step: Step, earlier: Sequence[Scene], run: RecordedRun, began_us: Micros) -> None:
+    def __init__(
+        self, step: Step, earlier: Sequence[Scene], run: RecordedRun, began_us: Micros, dialect: Dialect = LAB
+    ) -> None:
         self._step = step
+        self._dialect = dialect
         self._run = run
         self._began_us = began_us
         self._values = collect_values(earlier)
@@ -226,7 +230,7 @@ class Take:
         if self._previous_stop is not None:
             return self._previous_stop, run.at_us(self._previous_stop)
         marked = run.step_at_host_time(self._began_us)
-        command = parse(self.commands[0]) if self.commands else None
+        command = parse(self.commands[0], self._dialect) if self.commands else None
         effect = None
         if isinstance(command, model.Rumour):
             effect = next((turn.step for turn in run.trace.turns_after(marked) if turn.input_kind == COMMAND), None)

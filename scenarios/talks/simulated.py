@@ -10,6 +10,7 @@ from functools import partial
 from typing import Final
 
 from cluster.commands import model
+from cluster.commands.dialect import zoned_dialect
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.debugger.debug_commands import DelayMessage, Drop, LabCommand
@@ -93,9 +94,10 @@ class SimulatedPerformance:
     def _start_cluster(self, part_start: int, on_step: StepListener) -> StagedRun:
         talk = self._talk
         voters = voters_of(talk.build_lab_spec())
-        run = start_staged_run(talk.seed, talk.nodes, len(voters), talk.build_policy(part_start), on_step)
+        zones = talk.build_zones()
+        run = start_staged_run(talk.seed, talk.nodes, len(voters), talk.build_policy(part_start), zones, on_step)
         run.act(LabCommand(model.Timeout(voters[:1])))
-        for _ in run.run_for(_SETTLING_US):
+        for _ in run.run_for(_SETTLING_US + zones.request_allowance_us):
             pass
         return run
 
@@ -153,7 +155,7 @@ class CommandSequence:
                 )
 
     def _follow(self, line: str) -> None:
-        direction = parse_direction(line, self._values)
+        direction = parse_direction(line, self._values, zoned_dialect(self._run.setup.zones))
         if isinstance(direction, Condition):
             self._run_to(direction)
         elif isinstance(direction, MessageRule):

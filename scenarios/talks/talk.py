@@ -5,12 +5,15 @@ from typing import Literal
 import msgspec
 
 from cluster.commands import model
-from cluster.commands.normalization import match_name
-from cluster.commands.settings import describe_unknown_setting, setting_sections, with_setting
+from cluster.commands.dialect import Dialect, zoned_dialect
+from cluster.commands.settings import describe_unknown_setting, find_setting, list_setting_names, with_setting
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, find_parameter
 from cluster.commands.tuning import with_tuning
+from cluster.commands.zone_options import parse_zones
+from cluster.commands.zones import Zones
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
+from cluster.core.types import NODES_MAX
 from cluster.lab.supervisor.profiles import policy_of
 from cluster.telemetry.specs import LabSpec
 
@@ -48,9 +51,18 @@ class Talk(msgspec.Struct, frozen=True, kw_only=True):
     voters: int = 0
     profile: str = "lan"
     settings: Settings = msgspec.field(default_factory=dict, name="set")
+    zones: str = ""
     retries: bool = True
     simulated: bool = False
     seed: int = 1
+
+    def build_zones(self) -> Zones:
+        """Raise `UsageError` if the zones are invalid."""
+        return parse_zones(self.zones, [f"n{number}" for number in range(1, min(self.nodes, NODES_MAX) + 1)], "zones")
+
+    @property
+    def dialect(self) -> Dialect:
+        return zoned_dialect(self.build_zones())
 
     @property
     def part_starts(self) -> list[int]:
@@ -85,6 +97,7 @@ class Talk(msgspec.Struct, frozen=True, kw_only=True):
             nodes=self.nodes,
             voters=self.voters,
             profile=self.profile,
+            zones=self.build_zones(),
             tuning=tuple(change for tune in tunes for change in tune.changes),
             workload_rate=0,
             clients=1,
@@ -100,9 +113,9 @@ def _convert_settings(settings: Settings) -> list[model.Tune | model.SetSetting]
         text = ("on" if value else "off") if isinstance(value, bool) else str(value)
         if (parameter := find_parameter(name)) is not None:
             commands.append(model.Tune(((parameter.name, text),)))
-        elif (setting := match_name(name, setting_sections())) is not None:
+        elif (setting := find_setting(name)) is not None:
             commands.append(model.SetSetting(setting, text))
         else:
-            untunable = [each for each in setting_sections() if find_parameter(each) is None]
+            untunable = [each for each in list_setting_names() if find_parameter(each) is None]
             raise UsageError(describe_unknown_setting(name, [*TUNABLE_PARAMETERS, *untunable]))
     return commands

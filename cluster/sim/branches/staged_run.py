@@ -14,8 +14,9 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from cluster.commands import model
-from cluster.commands.roster import resolve
+from cluster.commands.roster import resolve_one
 from cluster.commands.settings import SAFEGUARDS, bugs_in
+from cluster.commands.zones import Zones
 from cluster.core.effects import START_TIMER, OperatorCommand
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
@@ -190,20 +191,21 @@ class StagedRun(Branch):
 
     def _send_request(self, request: Request) -> None:
         roster = self._world.roster()
-        node, *others = resolve((request.target,), roster)
-        if others or node in roster.down:
+        node = resolve_one(request.target, roster)
+        if node in roster.down:
             raise UsageError(f"a request goes to one running node, which {request.target} is not")
         StagedClient(self._world, node).send_operation(to_client_operation(request.command))
 
 
 def start_staged_run(
-    seed: int, nodes: int, voters: int, policy: Policy, on_step: StepListener | None = None
+    seed: int, nodes: int, voters: int, policy: Policy, zones: Zones, on_step: StepListener | None = None
 ) -> StagedRun:
     setup = StagedSetup(
         seed=seed,
         nodes=nodes,
         voter_count=voters,
         policy=policy,
+        zones=zones,
         injected_bugs=tuple(bug for bug in bugs_in(policy) if bug not in SAFEGUARDS),
         steps=RECORDED_STEPS_MAX,
         schedule=(),

@@ -79,7 +79,7 @@ def _is_talk(name: str) -> bool:
     "--talk",
     metavar="NAME|FILE",
     shell_complete=complete(list_talks, files=True),
-    help="Present a talk on a live or simulated cluster: raft, raft-safety, gossip, phi, or a TOML file.",
+    help="Present a talk on a live or simulated cluster: raft, raft-safety, gossip, phi, regions, or a TOML file.",
 )
 @click.option(
     "--list", "list_only", is_flag=True, help="Print the playlist with your prompts, or the talk's steps, and exit."

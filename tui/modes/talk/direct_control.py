@@ -70,8 +70,10 @@ def _build_node_action(view: TalkView, verb: str) -> tuple[Action, str]:
 
 
 def complete_command(view: TalkView, text: str) -> list[str]:
-    nodes = view.scene.footage.nodes if view.scene is not None else ()
-    return complete(text, Roster(nodes=nodes, voters=nodes))
+    if view.scene is None:
+        return complete(text, Roster(nodes=(), voters=()))
+    nodes = view.scene.footage.nodes
+    return complete(text, Roster(nodes=nodes, voters=nodes), view.scene.cluster.dialect)
 
 
 def preview_command(text: str) -> tuple[PreviewLine, ...]:
