@@ -15,7 +15,7 @@ from scenarios.drill.model.actions import (
 )
 from scenarios.drill.model.batch_result import BatchResult
 from scenarios.drill.model.log import Remark, Rubric
-from scenarios.drill.model.plan import BASELINE_BATCHES_MAX, LEVELS, Batch, Plan
+from scenarios.drill.model.plan import BASELINE_BATCHES_MAX, LAB, LEVELS, Batch, Plan
 from scenarios.drill.model.questions import Question
 from scenarios.drill.model.setting_change import setting_name
 from scenarios.drill.model.team import Team
@@ -250,7 +250,7 @@ class DrillState:
         The values would identify the cause, so a drill with a cause shows only those that have been changed.
         """
         settings = self.settings
-        if not self._plan.cause:
+        if not self._plan.cause or self._plan.slug == LAB:
             return settings
         journal = self._journal
         changed = {name for batch in journal.batches for name in settings if batch.settings[name] != settings[name]}

@@ -13,6 +13,7 @@ from typing import Final
 import msgspec
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.telemetry.event_types.service_report import ZoneService
 from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.view import ClusterView
 from cluster.text.phrases import join_words
@@ -23,6 +24,7 @@ ALERT_NAMES: Final = {
     "errors": "HighErrorRate",
     "latency": "HighLatency",
     "throughput": "LowThroughput",
+    "region": "RegionDegraded",
     "suspected": "MemberSuspected",
     "lag": "ReplicationLag",
 }
@@ -31,6 +33,7 @@ FIRES_AFTER_US: Final[dict[str, Micros]] = {
     "errors": 0,  # already measured over `SUCCESS_RATE_WINDOW_US`
     "latency": 3 * SECOND,
     "throughput": 3 * SECOND,
+    "region": 2 * SECOND,
     "suspected": 2 * SECOND,
     "lag": 2 * SECOND,
 }
@@ -41,6 +44,10 @@ LATENCY_FACTOR_MAX = 3  # the highest acceptable p99 latency, as a multiple of t
 # The lowest acceptable share of baseline throughput. Blocked clients send less, so the error rate can stay low.
 THROUGHPUT_SHARE_MIN = 0.6
 REPLICATION_LAG_MAX = 80  # in log entries; this many are a few seconds of writes
+# A region's writes are slow if they take this much longer than distance explains. A busy host adds far less.
+REGION_DELAY_MAX_US: Final[Micros] = 250 * MS
+# An election takes up to two seconds at the timeouts of three regions.
+REGION_UNSERVED_MAX_US: Final[Micros] = 2 * SECOND
 # Node states older than this are ignored.
 _NODE_STATE_MAX_AGE_US: Final[Micros] = 1_500 * MS
 
@@ -103,6 +110,8 @@ class LabAlertMonitor:
         """Yield an alert for each condition that holds at this instant."""
         if view.ops is not None and view.ops.rate:
             yield from self._client_alerts(view.ops)
+            if degraded := describe_degraded_regions(view):
+                yield LabAlert("region", len(degraded), "; ".join(degraded))
         if suspected := count_suspicions(view):
             most = max(suspected.values())
             nodes = [node for node, count in suspected.items() if count == most]
@@ -149,6 +158,29 @@ class LabAlertMonitor:
             if ops.at_us - first.at_us < SUCCESS_RATE_WINDOW_US
             else (ops.invoked - first.invoked, ops.ok - first.ok)
         )
+
+
+def list_zone_services(view: ClusterView) -> tuple[ZoneService, ...]:
+    return view.ops.service.zones if view.ops is not None and view.ops.service is not None else ()
+
+
+def is_degraded(service: ZoneService, view: ClusterView) -> bool:
+    """Return whether a region's clients get no service, or wait much longer than distance explains."""
+    voters = view.lab.voters if view.lab is not None else ()
+    normal_us = view.zones.predict_write_us(service.zone, service.node, voters)
+    return service.unserved_us > REGION_UNSERVED_MAX_US or (service.write_us or 0) > normal_us + REGION_DELAY_MAX_US
+
+
+def describe_degraded_regions(view: ClusterView) -> list[str]:
+    return [describe_service(service) for service in list_zone_services(view) if is_degraded(service, view)]
+
+
+def describe_service(service: ZoneService) -> str:
+    if service.unserved_us > REGION_UNSERVED_MAX_US:
+        return f"{service.zone}: no success for {service.unserved_us // SECOND} s"
+    if service.write_us is None:
+        return f"{service.zone}: no recent write"
+    return f"{service.zone}: writes take {service.write_us // MS} ms"
 
 
 def count_suspicions(view: ClusterView) -> Counter[NodeId]:

@@ -35,6 +35,16 @@ SLOW_LEADER = Cause(
     "High latency on the leader's network links",
     "a leader with slow links raises client latency, and its peer RTT is high",
 )
+SLOW_REGION = Cause(
+    "slow_region",
+    "High latency on the links that leave one region",
+    "a slow region's clients are slow wherever the leader is, and the peer RTT of all its nodes is high",
+)
+LOST_REGION = Cause(
+    "lost_region",
+    "Network outage that cuts off one whole region",
+    "a region that is cut off keeps running and logging, but its clients fail, and the other nodes suspect its nodes",
+)
 # Offered as wrong answers, but never injected.
 PACKET_LOSS = Cause(
     "packet_loss",
@@ -52,3 +62,14 @@ FULL_DISK = Cause(
     "a full disk fails each write at once, so the node logs write errors and its disk latency stays low",
 )
 CAUSES = (HUNG_PROCESS, CRASHED_PROCESS, STALLED_DISK, PARTITION, SLOW_LEADER, PACKET_LOSS, CLOCK_SKEW, FULL_DISK)
+# In three regions, a partition or a slow leader would be a second right answer.
+REGIONAL_CAUSES = (
+    HUNG_PROCESS,
+    CRASHED_PROCESS,
+    STALLED_DISK,
+    LOST_REGION,
+    SLOW_REGION,
+    PACKET_LOSS,
+    CLOCK_SKEW,
+    FULL_DISK,
+)

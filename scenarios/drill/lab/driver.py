@@ -93,7 +93,7 @@ class LabDriver:
         self._requires_faulty_nodes = requires_faulty_nodes
         self._batch_s = LEVELS[plan.level].batch_interval_s * scale
         self._pace = pace
-        self._fault = pick_fault(plan.seed)
+        self._fault = pick_fault(plan.seed, plan.cause)
         self._fault_injected = False
         self._is_running = False
         self._firing: set[str] = set()  # alert kinds
@@ -139,7 +139,8 @@ class LabDriver:
     @asynccontextmanager
     async def start(self) -> AsyncIterator[None]:
         """Start the lab, wait for its first leader, and stop the lab on exit."""
-        self._session = await LiveSession.open(LabSpec(nodes=len(NODES), seed=self._plan.seed))
+        spec = LabSpec(nodes=len(NODES), seed=self._plan.seed, zones=self._fault.zones)
+        self._session = await LiveSession.open(spec)
         self._view = self._session.initial
         try:
             async with asyncio.TaskGroup() as tasks:
@@ -162,6 +163,8 @@ class LabDriver:
                     f"cannot start the drill: the cluster elected no leader within {LEADER_TIMEOUT_S:.0f} s"
                 )
             await asyncio.sleep(0.05)
+        if self._fault.zones:  # before the baseline, because the leader's region decides what latency is normal
+            await self._make_target_leader()
         await asyncio.sleep(CLIENT_WARMUP_S)
 
     async def _follow_lab(self) -> None:
@@ -207,7 +210,8 @@ class LabDriver:
         ops_before = self._view.ops
         fault_offset_s = None
         if batch.affected and not self._fault_injected:
-            await self._make_target_leader()
+            if self._fault.cause == SLOW_LEADER:
+                await self._make_target_leader()
             fault_offset_s = round(time.monotonic() - began_s, 3)
             await self._inject_planned_fault()
         is_short = self._pace.short_baseline_batch_s and not batch.affected
@@ -260,9 +264,9 @@ class LabDriver:
         return (after.ok - before.ok) * SECOND / (after.at_us - before.at_us)
 
     async def _make_target_leader(self) -> None:
-        """If the planned fault is a slow leader, make its target node the leader. Retry if the transfer fails."""
+        """Make the planned fault's first node the leader. Retry if the transfer fails."""
         node = self._fault.nodes[0]
-        for _ in range(LEADER_TRANSFER_ATTEMPTS_MAX if self._fault.cause == SLOW_LEADER else 0):
+        for _ in range(LEADER_TRANSFER_ATTEMPTS_MAX):
             if any(term.node == node for term in self._view.leader_terms if not term.ended_us):
                 break
             await self._session.submit(f"transfer {node}")
@@ -321,7 +325,7 @@ class LabDriver:
         `on_result` receives the lab's response.
         """
         self._require_running()
-        parse(line)  # raises on a syntax error, before the command is submitted
+        parse(line, self._view.dialect)  # raises on a syntax error, before the command is submitted
         self._run_in_background(self._submit_injection(line, on_result, actor))
         return f"injecting: {line}"
 
@@ -354,7 +358,7 @@ class LabDriver:
             action_index: The position in the journal of the `repair` action, which receives the result.
         """
         await asyncio.sleep(REPAIR_DURATION_S * self._scale)
-        is_right_place = not nodes or matches_detail(nodes, [" ".join(self._fault.nodes)])
+        is_right_place = not nodes or matches_detail(nodes, self._fault.details)
         correct = diagnosis.root_cause_id == self._plan.root_cause_id and is_right_place
         if correct:
             await self._session.submit("heal")

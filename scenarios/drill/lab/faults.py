@@ -1,7 +1,7 @@
 """Defines the faults of the lab drill, and picks one from a seed.
 
 A `Cause` is a type of failure, such as a stalled disk. A fault is a cause on particular nodes, such as a stalled disk
-on n2.
+on n2. With `--cause regions`, the cluster spans three regions, and the fault affects one of them.
 
 Invariant: only faults that a trainee can notice and tell apart are included. A slow disk, lossy link or skewed clock on
 one node is excluded, because Raft masks such a fault.
@@ -13,6 +13,9 @@ from itertools import combinations
 
 import msgspec
 
+from cluster.commands.zone_options import parse_zones
+from cluster.commands.zones import NO_ZONES, Zones
+from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.text.phrases import join_words
 from scenarios.drill.lab import causes
@@ -20,6 +23,8 @@ from scenarios.drill.model.plan import LAB
 from scenarios.spec.drill import ActionItem
 
 NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")
+REGIONS = "regions"  # the value of `--cause`
+_THREE_REGIONS = parse_zones("three-regions", NODES)
 # The longest allowed fault duration, which exceeds any drill.
 _FAULT_DURATION = "60min"
 
@@ -148,17 +153,64 @@ every write waits for it. Transfer leadership to a healthy node.""",
         node_counts=(1,),
     ),
 }
+REGIONAL_TEMPLATES = {
+    causes.SLOW_REGION: FaultTemplate(
+        event_template="latency rose on the links that leave the region {zone}",
+        action_items=(
+            ActionItem(text="Find out why the region's links were slow", kind="prevent"),
+            ActionItem(text="Move the leader out of a region whose peer RTT is high", kind="mitigate"),
+            ActionItem(text="Alert on each region's latency, and on the RTT between regions", kind="detect"),
+        ),
+        singular_text="High latency on the links that leave {zone} ({nodes})",
+        plural_text="High latency on the links that leave {zone} ({nodes})",
+        command_template=f"slow {{list}} > {{rest}} 80ms for {_FAULT_DURATION}",
+        injection_count=5,  # a sudden delay would make the failure detectors suspect the region
+        lesson="""Every commit needs a second region, so a leader behind slow links slows down the clients of all
+regions. Moving the leader helps the other regions at once. Only a repair helps the clients behind those links.""",
+        fixing_actions=("First transfer leadership to another region", "Then repair the links"),
+    ),
+    causes.LOST_REGION: FaultTemplate(
+        event_template="the region {zone} lost its links to the other regions",
+        action_items=(
+            ActionItem(text="Find the network device or change that cut off the region", kind="prevent"),
+            ActionItem(text="Send a region's users to another region when it is cut off", kind="mitigate"),
+            ActionItem(text="Alert on each region's success rate, and not only on the total", kind="detect"),
+        ),
+        singular_text="Network outage that cuts off {zone} ({nodes})",
+        plural_text="Network outage that cuts off {zone} ({nodes})",
+        command_template=f"cut {{list}} | {{rest}} for {_FAULT_DURATION}",
+        lesson="""The other two regions have a majority, so they elect a leader and keep writing, often more slowly.
+The clients of the lost region get nothing, which the cluster's total success rate can hide.""",
+        fixing_actions=("Repair the network", "Meanwhile, send the region's users to another region"),
+    ),
+}
 
 
 class LabFault(msgspec.Struct, frozen=True):
-    """A cause on specific nodes."""
+    """A cause on specific nodes. In a cluster with `zones`, they are the nodes of one region."""
 
     cause: causes.Cause
     nodes: tuple[NodeId, ...]
+    zones: Zones = NO_ZONES
+
+    @property
+    def zone(self) -> str:
+        return self.zones.zone_of(self.nodes[0])
+
+    @property
+    def details(self) -> tuple[str, ...]:
+        """The right answers to the question of where the fault is."""
+        nodes = " ".join(self.nodes)
+        return (nodes, self.zone) if self.zone else (nodes,)
+
+    @property
+    def menu(self) -> tuple[causes.Cause, ...]:
+        """The root causes from which the trainee can choose."""
+        return causes.REGIONAL_CAUSES if self.zones else causes.CAUSES
 
     @property
     def template(self) -> FaultTemplate:
-        return TEMPLATES[self.cause]
+        return (TEMPLATES | REGIONAL_TEMPLATES)[self.cause]
 
     @property
     def loses_quorum(self) -> bool:
@@ -172,14 +224,15 @@ class LabFault(msgspec.Struct, frozen=True):
     @property
     def event(self) -> str:
         """The start of the fault as a clause, such as "n2 hung without exiting"."""
-        return self.template.event_template.format(nodes=join_words(self.nodes), others=join_words(self.healthy_nodes))
+        return self._fill(self.template.event_template)
 
     @property
     def description(self) -> str:
         template = self.template
-        return (template.singular_text if len(self.nodes) == 1 else template.plural_text).format(
-            nodes=join_words(self.nodes), others=join_words(self.healthy_nodes)
-        )
+        return self._fill(template.singular_text if len(self.nodes) == 1 else template.plural_text)
+
+    def _fill(self, text: str) -> str:
+        return text.format(nodes=join_words(self.nodes), others=join_words(self.healthy_nodes), zone=self.zone)
 
     @property
     def command(self) -> str:
@@ -192,15 +245,23 @@ class LabFault(msgspec.Struct, frozen=True):
 
 
 def all_faults() -> Iterator[LabFault]:
-    """Yield every fault that a drill can have."""
+    """Yield every fault that a drill without regions can have."""
     for cause, template in TEMPLATES.items():
         for count in template.node_counts:
             yield from (LabFault(cause, nodes) for nodes in combinations(NODES, count))
 
 
-def pick_fault(seed: int) -> LabFault:
-    """Pick a fault from the seed. The cause is sampled before the nodes, so that all causes are equally likely."""
+def pick_fault(seed: int, cause_option: str = "") -> LabFault:
+    """Pick a fault from the seed. The cause is sampled before the nodes, so that all causes are equally likely.
+
+    Raise `UsageError` unless `cause_option` is "" or `REGIONS`.
+    """
     rng = random.Random(f"{seed}/{LAB}")
+    if cause_option == REGIONS:
+        cause = rng.choice(list(REGIONAL_TEMPLATES))
+        return LabFault(cause, rng.choice(_THREE_REGIONS.zones).nodes, _THREE_REGIONS)
+    if cause_option:
+        raise UsageError(f"--lab takes only --cause {REGIONS}, for a slow or lost region; the seed selects the rest")
     cause = rng.choice(list(TEMPLATES))
     count = rng.choice(TEMPLATES[cause].node_counts)
     return rng.choice([fault for fault in all_faults() if fault.cause == cause and len(fault.nodes) == count])

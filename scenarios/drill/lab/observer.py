@@ -15,12 +15,19 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.reducers.log_lines import LogLine
 from cluster.telemetry.view import ClusterView
-from scenarios.drill.lab.alerts import entries_behind, recent_node_states
+from scenarios.drill.lab.alerts import (
+    describe_service,
+    entries_behind,
+    is_degraded,
+    list_zone_services,
+    recent_node_states,
+)
 from scenarios.drill.model.log_lines import Level, ObservedLine
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC, BatchObservation, ObservedProcess, Signal
 
 CLIENTS = "clients"  # the process name under which the clients' log lines and metrics appear
 NODE_SERVICE = "kv"  # the service name in the nodes' log lines
+REGION_DEGRADED: Final = "region degraded"  # the `kind` of the clients' line about such a region
 # The trainee sees a log for each node instead of the lab's event log. This table maps each kind of event log line to
 # its wording in the node's log. Lines of other kinds are hidden.
 _MESSAGE_BY_KIND: Final = {
@@ -45,6 +52,7 @@ _LOG_LEVEL_BY_KIND: Final[dict[str, Level]] = {
     "SUSPECT": "WARN",
     "GAP": "WARN",
     "STALL": "WARN",
+    REGION_DEGRADED: "WARN",
     "WARN": "WARN",
     "DOWN": "ERROR",
 }
@@ -164,6 +172,9 @@ class LabObserver:
         if len(self._samples.get(_P99_METRIC, ())) % _STATUS_INTERVAL_S == 1:
             for state in recent_node_states(view):
                 self._append_line(state.node, _format_status(state), state.at_us, "status")
+            for service in list_zone_services(view):
+                kind = REGION_DEGRADED if is_degraded(service, view) else "region"
+                self._append_line(CLIENTS, f"clients in {describe_service(service)}", view.now_us, kind)
 
     def snapshot(self) -> BatchObservation:
         """Summarize the batch so far."""

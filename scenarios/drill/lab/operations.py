@@ -12,15 +12,17 @@ REPAIR = "repair=yes"
 REPAIR_DURATION_S = 10.0  # how long a repair takes, whether or not the diagnosis is right
 
 
-def build_operation_settings() -> tuple[SettingSpec, ...]:
-    """Return one setting for each operation."""
-    return (
+def build_operation_settings(*, has_regions: bool = False) -> tuple[SettingSpec, ...]:
+    """Return one setting for each operation. A new node cannot help a region, so there it is not offered."""
+    settings = (
         _build_setting(
             "repair", ("yes",), "send a crew to repair the fault you diagnosed; no effect if the diagnosis is wrong"
         ),
         _build_setting("transfer", NODES, "transfer leadership to this node"),
-        _build_setting("replace", NODES, "replace this voter with a new node"),
     )
+    if has_regions:
+        return settings
+    return (*settings, _build_setting("replace", NODES, "replace this voter with a new node"))
 
 
 def _build_setting(name: str, values: tuple[str, ...], help: str) -> SettingSpec:

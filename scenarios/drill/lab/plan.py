@@ -14,12 +14,12 @@ from scenarios.drill.model.choices import Choice
 from scenarios.drill.model.plan import DETAIL_LEVEL_MIN, LAB, LEVELS, Batch, Plan
 
 
-def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
+def plan_lab_drill(seed: int, level: int, batches: int = 0, cause_option: str = "") -> Plan:
     """Plan a lab drill at the difficulty `level`.
 
     `batches` limits the number of batches. 0 uses the level's default.
     """
-    fault = pick_fault(seed)
+    fault = pick_fault(seed, cause_option)
     difficulty = LEVELS[level]
     rng = random.Random(f"{seed}/{LAB}/{level}")
     baseline_batches = rng.randint(2, 3)
@@ -38,6 +38,7 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
         decoys=(),
         choices=tuple(choices),
         root_cause_id=fault.cause.id,
+        cause=cause_option,
     )
 
 
@@ -51,7 +52,7 @@ def _skip_draws(fault: LabFault, rng: random.Random) -> None:
 
 def _build_choices(fault: LabFault, seed: int, level: int) -> list[Choice]:
     """Return the menu of root causes, the true one first."""
-    wrong = [cause for cause in causes.CAUSES if cause != fault.cause]
+    wrong = [cause for cause in fault.menu if cause != fault.cause]
     suffix = ""
     if level < DETAIL_LEVEL_MIN:  # the trainee need not find the faulty nodes, so every choice names them
         suffix = f" ({join_words(fault.nodes)})"

@@ -11,7 +11,15 @@ from msgspec.structs import replace
 from cluster.core.types import MS
 from scenarios.drill.lab import observer
 from scenarios.drill.lab.alerts import HIGH_LATENCY_US
-from scenarios.drill.lab.causes import CRASHED_PROCESS, HUNG_PROCESS, PARTITION, SLOW_LEADER, STALLED_DISK
+from scenarios.drill.lab.causes import (
+    CRASHED_PROCESS,
+    HUNG_PROCESS,
+    LOST_REGION,
+    PARTITION,
+    SLOW_LEADER,
+    SLOW_REGION,
+    STALLED_DISK,
+)
 from scenarios.drill.lab.faults import NODES, LabFault, pick_fault
 from scenarios.drill.lab.operations import REPAIR
 from scenarios.drill.lab.spec import build_spec
@@ -24,7 +32,7 @@ from scenarios.drill.trainee.observations import BatchObservation
 # A log line that reports a metric is evidence if the value reaches its threshold, which a healthy cluster never does.
 ABNORMAL_LAG_MIN = 20  # replication lag, in Raft log entries
 ABNORMAL_DISK_LATENCY_MIN_MS = 250
-ABNORMAL_RTT_MIN_MS = 50
+ABNORMAL_RTT_MIN_MS = 50  # above the longest round trip between regions, if there are any
 
 
 def build_ground_truth(
@@ -47,7 +55,7 @@ def build_ground_truth(
             evidence.setdefault(line.file, []).append(line.number)
     return GroundTruth(
         evidence={file: tuple(numbers) for file, numbers in evidence.items()},
-        details=(" ".join(fault.nodes),),
+        details=fault.details,
         impact=alerting_s,
         faults=() if fault_offset_s is None else (InjectedFault(fault_offset_s, fault.event),),
         examples=tuple(examples.values()),
@@ -58,6 +66,7 @@ def _explain_evidence(fault: LabFault, line: ObservedLine) -> str:
     """Return what a line shows about the fault, or "" if it is not evidence."""
     is_faulty = line.process in fault.nodes
     value = line.value or 0
+    distance_ms = fault.zones.longest_round_trip_us / MS
     match line.kind:
         case "DOWN" if is_faulty and fault.cause == CRASHED_PROCESS:
             return "the process exited"
@@ -71,9 +80,15 @@ def _explain_evidence(fault: LabFault, line: ObservedLine) -> str:
             return "the oldest pending write keeps getting older"
         case observer.PEER_RTT if is_faulty and fault.cause == SLOW_LEADER and value >= ABNORMAL_RTT_MIN_MS:
             return "the leader's round trips are slow"
-        case observer.REPLICATION_LAG if is_faulty and value >= ABNORMAL_LAG_MIN:
+        case observer.PEER_RTT if (
+            is_faulty and fault.cause == SLOW_REGION and value >= distance_ms + ABNORMAL_RTT_MIN_MS
+        ):
+            return "the region's round trips are slow"
+        case observer.REGION_DEGRADED if fault.zones:
+            return "a region's clients are not served in time"
+        case observer.REPLICATION_LAG if is_faulty and fault.cause != SLOW_REGION and value >= ABNORMAL_LAG_MIN:
             return "the node is behind the leader"
-        case observer.CLIENT_LATENCY if value >= HIGH_LATENCY_US / MS:
+        case observer.CLIENT_LATENCY if value >= (HIGH_LATENCY_US + fault.zones.request_allowance_us) / MS:
             return "client requests are slow"
         case "ELECT" | "RESIGN" if _was_logged_without_quorum(fault, line):
             return "the node cannot reach a quorum"
@@ -88,7 +103,7 @@ def _is_suspicion_across_fault(fault: LabFault, line: ObservedLine) -> bool:
 
 def _was_logged_without_quorum(fault: LabFault, line: ObservedLine) -> bool:
     """Return whether the fault keeps the node that logged `line` from reaching a quorum."""
-    return fault.loses_quorum or (fault.cause == PARTITION and line.process in fault.nodes)
+    return fault.loses_quorum or (fault.cause in (PARTITION, LOST_REGION) and line.process in fault.nodes)
 
 
 def _status_shows_fault(fault: LabFault, line: ObservedLine) -> bool:
@@ -96,18 +111,21 @@ def _status_shows_fault(fault: LabFault, line: ObservedLine) -> bool:
     return _was_logged_without_quorum(fault, line) or (fault.cause == STALLED_DISK and line.process in fault.nodes)
 
 
-def build_lab_rubric(seed: int, level: int) -> Rubric:
+def build_lab_rubric(seed: int, level: int, cause_option: str = "") -> Rubric:
     """Build the rubric for the fault that `seed` selects, at the difficulty `level`.
 
     The `repair` operation fixes every fault. Restarts, node replacements and leadership transfers fix only some.
     """
-    fault = pick_fault(seed)
+    fault = pick_fault(seed, cause_option)
     fixes: list[tuple[str, ...]] = [(REPAIR,)]
-    if not fault.loses_quorum:  # a membership change needs a quorum
+    if not fault.loses_quorum and not fault.zones:  # a membership change needs a quorum
         fixes.append(tuple(f"replace={node}" for node in fault.nodes))
     if fault.cause in (HUNG_PROCESS, CRASHED_PROCESS, SLOW_LEADER):
         fixes.append(tuple(f"restart={node}" for node in fault.nodes))
+    transfers = [f"transfer={node}" for node in NODES if node not in fault.nodes]
     if fault.cause == SLOW_LEADER:
-        fixes += [(f"transfer={node}",) for node in NODES if node not in fault.nodes]
-    helpful = tuple(change for fix in fixes for change in fix)
-    return replace(build_rubric(build_spec(seed), level), fixes=tuple(fixes), helpful=helpful)
+        fixes += [(transfer,) for transfer in transfers]
+    helpful = [change for fix in fixes for change in fix]
+    if fault.cause == SLOW_REGION:  # the other regions recover
+        helpful += transfers
+    return replace(build_rubric(build_spec(seed, cause_option), level), fixes=tuple(fixes), helpful=tuple(helpful))

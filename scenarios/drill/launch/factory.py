@@ -48,7 +48,9 @@ def load_drill_spec(slug: str, seed: int, cause: str = "") -> IncidentSpec:
     `cause` is the name of a cause, "random" to pick one from the seed, or "" for the spec as it is written. Raise
     `UsageError` if the incident has no drill or no such cause.
     """
-    spec = build_spec(seed) if slug == LAB else load_incident(slug).spec
+    if slug == LAB:
+        return build_spec(seed, cause)
+    spec = load_incident(slug).spec
     if not spec.drill.diagnoses:
         page = locate_page("docs/reference/incident-spec.md")
         raise UsageError(f"{slug} has no drill: add [[drill.diagnosis]] tables to its spec (see {page})")
@@ -60,7 +62,7 @@ def load_drill_spec(slug: str, seed: int, cause: str = "") -> IncidentSpec:
 def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0, servers: ServerDrill | None = None) -> Plan:
     """Plan a drill at the difficulty `level`. `batches` limits the number of batches; 0 uses the level's default."""
     if spec.slug == LAB:
-        return plan_lab_drill(seed, level, batches)
+        return plan_lab_drill(seed, level, batches, spec.drill.cause_name)
     if spec.scenario.family == SERVER_FAMILY:
         return plan_server_drill(spec, seed, level, batches, servers)
     measured = None if spec.drill.cause_name else read_shipped(spec.slug)
@@ -111,7 +113,7 @@ def create_session(
         driver = server_driver = ServerDriver(servers, batch_s, journal, pace, control=Control(servers))
         rubric = build_rubric(spec, plan.level)
     elif spec.slug == LAB:
-        rubric = build_lab_rubric(plan.seed, plan.level)
+        rubric = build_lab_rubric(plan.seed, plan.level, plan.cause)
         # Beside the totals of short batches, those of any full batch would look like a surge of traffic.
         observer = LabObserver(counts_requests=not short_s)
         pace = Pace(journal, is_responsive=is_responsive, short_baseline_batch_s=short_s, quiet_s=QUIET_S)

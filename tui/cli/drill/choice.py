@@ -48,8 +48,6 @@ def choose_incident(
     """
     if sum(map(bool, (slug, family or any_incident, lab))) > 1:
         raise UsageError("choose only one of SLUG, --random (or --family) and --lab")
-    if lab and cause:
-        raise UsageError("--cause cannot be combined with --lab: the seed selects the fault of a lab drill")
     if slug or lab:
         return load_drill_spec(LAB if lab else slug, effective_seed, cause)
     if cause not in ("", RANDOM_CAUSE) and seed is None:

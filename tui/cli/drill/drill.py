@@ -154,7 +154,11 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
     "twice that with --servers]",
 )
 @click.option("--pace", type=click.Choice(("responsive", "fixed")), help=_PACE_HELP)
-@click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
+@click.option(
+    "--lab",
+    is_flag=True,
+    help="Diagnose a node or network fault in a five-node lab cluster. With --cause regions, it spans three regions.",
+)
 @click.option("--servers", metavar="SYSTEM|FILE", shell_complete=complete(list_systems, files=True), help=_SERVERS_HELP)
 @click.option("--param", multiple=True, metavar="NAME=VALUE", help="Set a parameter of the server file. Repeatable.")
 @click.option("--save-causes", "saves_causes", is_flag=True, help=_SAVE_CAUSES_HELP)

@@ -250,7 +250,8 @@ class DrillRun:
                 servers = await self._load_next_servers(servers, seed)
                 spec = build_spec(servers)
             else:
-                spec = load_drill_spec(self._options.spec.slug, seed, RANDOM_CAUSE if self._plan.cause else "")
+                is_varied = self._plan.cause and self._plan.slug != LAB
+                spec = load_drill_spec(self._options.spec.slug, seed, RANDOM_CAUSE if is_varied else self._plan.cause)
             self._options = replace(self._options, seed=seed, spec=spec, servers=servers, blind=False, checkpoint=None)
             self._plan = self._new_plan()
         except* FaultlineError as errors:

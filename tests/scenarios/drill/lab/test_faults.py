@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.commands.grammar import parse
+from cluster.core.errors import UsageError
 from scenarios.drill.lab.faults import NODES, TEMPLATES, all_faults, pick_fault
 from scenarios.drill.lab.plan import plan_lab_drill
 from scenarios.drill.lab.spec import build_spec
@@ -80,3 +81,15 @@ def test_lesson_of_a_lost_majority_says_so() -> None:
 def test_repair_is_the_first_operation() -> None:
     menus = [plan_lab_drill(seed, 1).ordered_settings(build_spec(seed)) for seed in (*range(10), 5472)]
     assert {menu[0].name for menu in menus} == {"repair"}
+
+
+def test_regional_drill_has_one_right_answer_and_no_other_cause_is_accepted() -> None:
+    faults = {pick_fault(seed, "regions") for seed in range(100)}
+    assert {(fault.cause.id, fault.zone) for fault in faults} == {
+        (cause, zone) for cause in ("slow_region", "lost_region") for zone in ("us", "eu", "ap")
+    }
+    choices = {choice.id for choice in plan_lab_drill(0, 3, cause_option="regions").choices}
+    assert {"slow_region", "lost_region"} <= choices
+    assert not {"partition", "slow_leader"} & choices
+    with pytest.raises(UsageError, match="--lab takes only --cause regions"):
+        pick_fault(0, "partition")

@@ -99,3 +99,17 @@ def test_each_fault_pages_and_is_repaired_at_the_responsive_pace(seed: int, tmp_
     script.write_text(f"at 1 diagnose {fault.cause.id}\nat 1 detail {' '.join(fault.nodes)}\nat 2 mitigate repair yes")
     code, found = faultline("drill", "--lab", "--json", "--pace=responsive", f"--seed={seed}", f"--script={script}")
     assert code == 0, found
+
+
+@pytest.mark.parametrize(
+    ("seed", "cause", "zone"), [pytest.param(0, "slow_region", "eu", marks=pytest.mark.slow), (3, "lost_region", "us")]
+)
+def test_regional_fault_pages_until_it_is_repaired(tmp_path: Path, seed: int, cause: str, zone: str) -> None:
+    script = tmp_path / "repair.txt"
+    script.write_text(f"at 2 ack\nat 3 diagnose {cause}\nat 4 detail {zone}\nat 5 set repair yes")
+    code, found = faultline(*OPTIONS, "--cause", "regions", "--seed", str(seed), "--script", str(script))
+    batches = found["log"]["batches"]
+    assert code == 0, found
+    assert not any(batch["violations"] for batch in batches if not batch["struck"])
+    assert any(f"{zone}: " in alert["says"] for alert in found["log"]["alerts"])
+    assert found["log"]["deeds"][-1]["effect"] == "repair crew: fault repaired"
