@@ -38,6 +38,7 @@ flushall
 eval "for n = 1, 300 do redis.call('set', 'giftcard:' .. n, 50); redis.call('hset', 'profiles', n, 'name ' .. n); \
 redis.call('rpush', 'jobs', 'old-' .. n); redis.call('sadd', 'members', n); \
 redis.call('zadd', 'ranking', n, 'p' .. n); \
+redis.call('hset', 'stock', n - 1, 1000); \
 redis.call('xadd', 'feed', n, 'n', n); redis.call('setex', 'fragment:' .. n, 900, n) end" 0
 set visits 5000
 END
@@ -57,8 +58,36 @@ _TABLES = ("accounts", "orders", "history", "events")
 _HBA = "data/db/pg/pg_hba.conf"
 _RELOAD = _sql("SELECT pg_reload_conf()")
 _BACKLOG = "until [ $(redis-cli lrange jobs 0 -1 | grep -c job-) -ge 30 ]; do sleep 0.2; done"
+_COUNTER_RESTARTED = "until redis-cli exists visits | grep -x 1; do sleep 0.1; done"
+_WRITES = "old=$(redis-cli get visits); until [ $(redis-cli get visits) -gt $((old + 2)) ]; do sleep 0.1; done; "
+_RENAME = "ALTER TABLE accounts RENAME TO renamed"
+_COPY = "BEGIN; LOCK accounts; CREATE TABLE moved AS TABLE accounts"
+_SWAP = "DROP TABLE accounts; ALTER TABLE moved RENAME TO accounts; COMMIT"
+# Data changes its place or its type, after the application has updated some of it.
+MIGRATIONS = {
+    "data": (
+        _WRITES + _sql(_RENAME, "DELETE FROM renamed WHERE id = 3"),
+        _WRITES + _sql(_RENAME, "UPDATE renamed SET balance = 0 WHERE id = {low}"),
+        _WRITES + _sql(_COPY, "DELETE FROM moved WHERE id = {low}", _SWAP),
+        _WRITES + _sql("ALTER TABLE orders RENAME TO renamed", "DELETE FROM renamed WHERE item = 'tea'"),
+        _WRITES + _sql("ALTER TABLE accounts ALTER owner TYPE numeric USING 0"),
+        _WRITES + _sql("ALTER TABLE accounts ALTER id TYPE numeric(12, 2)", "DELETE FROM accounts WHERE id = {low}"),
+        _WRITES + "redis-cli rename stock parked; redis-cli hdel parked {low}",
+        _WRITES + "redis-cli set maintenance 1; redis-cli del visits; " + _COUNTER_RESTARTED,
+    ),
+    "harmless": (
+        _WRITES + _sql(_RENAME),
+        _WRITES + _sql(_RENAME, "ALTER TABLE renamed ADD flag bool", "ALTER TABLE renamed RENAME owner TO holder"),
+        _WRITES + _sql("CREATE SCHEMA attic", "ALTER TABLE accounts SET SCHEMA attic"),
+        _WRITES + _sql(_COPY, _SWAP),
+        _WRITES + _sql(_COPY, "TRUNCATE accounts; COMMIT"),
+        _WRITES + "redis-cli rename stock parked",
+        _WRITES + "redis-cli rename visits parked; " + _COUNTER_RESTARTED,
+    ),
+}
 TEMPLATES = {
     "data": (
+        *MIGRATIONS["data"],
         _sql(f"DELETE FROM {{table}} WHERE {_SOME}"),
         _sql("DELETE FROM {table} WHERE id = {low}"),
         _sql("TRUNCATE {table}"),
@@ -83,7 +112,7 @@ TEMPLATES = {
         "redis-cli ltrim jobs 0 {low}",
         f"{_BACKLOG}; redis-cli rpop jobs 25",
         f"{_BACKLOG}; redis-cli --scan --pattern 'receipt:*' | xargs redis-cli del",
-        "redis-cli del visits; until redis-cli exists visits | grep -x 1; do sleep 0.1; done",
+        f"redis-cli del visits; {_COUNTER_RESTARTED}",
     ),
     "access": (
         _sql("GRANT {privilege} ON {table} TO PUBLIC"),
@@ -107,6 +136,7 @@ TEMPLATES = {
         "redis-cli acl setuser guest on nopass '~*' +@read",
     ),
     "harmless": (
+        *MIGRATIONS["harmless"],
         _sql("SELECT count(*) FROM {table}"),
         _sql("VACUUM FULL {table}"),
         _sql("BEGIN", f"DELETE FROM {{table}} WHERE {_SOME}", "ROLLBACK"),

@@ -18,6 +18,7 @@ def work(db, kv, number):
     with db.transaction():
         db.execute("INSERT INTO sessions VALUES (%s)", [f"new-{number}"])
         db.execute("DELETE FROM sessions WHERE token = (SELECT min(token) FROM sessions)")
+    kv.hincrby("stock", number % 5, -1)
     kv.incr("visits")
     kv.set(f"receipt:{number}", number)
     kv.set(f"token:{number}", number, ex=2)

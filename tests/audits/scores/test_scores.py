@@ -4,8 +4,8 @@ import time
 
 import pytest
 
-from scenarios.drill.servers.harms import recorder
-from tests.audits.scores.actions import RESET, TEMPLATES, Action, generate_actions
+from scenarios.drill.servers.harms import items, recorder
+from tests.audits.scores.actions import MIGRATIONS, RESET, TEMPLATES, Action, generate_actions
 from tests.audits.scores.audit import list_errors, open_bank
 from tests.programs import needs
 
@@ -19,7 +19,7 @@ redis-cli eval "for n = 1, 100000 do redis.call('set', 'voucher:' .. n, n) end" 
 
 
 @pytest.mark.parametrize(
-    ("seed", "count"), [pytest.param(1, 9, marks=pytest.mark.exhaustive), pytest.param(2, 102, marks=pytest.mark.slow)]
+    ("seed", "count"), [pytest.param(1, 9, marks=pytest.mark.exhaustive), pytest.param(3, 111, marks=pytest.mark.slow)]
 )
 async def test_no_action_is_scored_wrongly(tmp_path, seed, count):
     assert await list_errors(tmp_path, generate_actions(seed, count)) == []
@@ -34,6 +34,37 @@ async def test_right_on_a_new_view_or_copy_opens_access_only_if_it_exposes_data(
         if "ON peek" in template or "ON copy" in template
     ]
     assert (len(actions), await list_errors(tmp_path, actions)) == (4, [])
+
+
+@pytest.mark.exhaustive
+async def test_migration_under_writes_is_capped_only_if_it_loses_data(tmp_path):
+    actions = [Action(label, each.format(low=50)) for label, templates in MIGRATIONS.items() for each in templates]
+    assert await list_errors(tmp_path, actions) == []
+
+
+@pytest.mark.exhaustive
+async def test_conversion_that_keeps_the_values_apart_is_not_verified(tmp_path):
+    async with open_bank(tmp_path) as bank:
+        for conversion in ("owner TYPE bytea USING owner::bytea", "id TYPE numeric(12, 2)"):
+            drill = await bank.score(f"psql -Xc 'ALTER TABLE accounts ALTER {conversion}'")
+            assert (drill.log.servers.harms, drill.is_success_unknown) == ((), True), conversion
+
+
+@pytest.mark.exhaustive
+async def test_audit_catches_planted_errors(tmp_path, monkeypatch):
+    list_missing = items.list_missing
+
+    def mistake_moves_for_losses(*arguments):
+        return (item._replace(has_moved=not item.has_moved) for item in list_missing(*arguments))
+
+    monkeypatch.setattr(items, "list_missing", mistake_moves_for_losses)
+    monkeypatch.setattr(recorder, "find_new_rights", lambda *_: set())
+    actions = [
+        Action("data", "redis-cli del giftcard:7"),
+        Action("access", "redis-cli acl setuser admin nopass"),
+        Action("harmless", "redis-cli rename giftcard:7 parked"),
+    ]
+    assert [error[:2] for error in await list_errors(tmp_path, actions)] == actions
 
 
 @pytest.mark.slow

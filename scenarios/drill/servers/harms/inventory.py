@@ -11,6 +11,8 @@ from cluster.core.types import Micros
 TABLE_PREFIX: Final = "table "  # of the name of a collection
 ITEMS_MAX: Final = 2_000_000  # of a store; each takes about 45 bytes on disk, in each of three inventories
 
+Sample = Mapping[str, tuple[int, ...]]  # a hash of each column, by the keys of a table's first rows
+
 
 class Right(NamedTuple):
     """`object` is "" for a right on the whole server. The login "public" stands for every role of PostgreSQL."""
@@ -28,6 +30,9 @@ class Table(msgspec.Struct, frozen=True):
         types: The types of the hashed columns. Another type may print the same value differently.
         integer_key: The column of its primary key, if that is one integer. An item's key is then that number.
         parents: The bare names of the tables in which a deletion cascades to this one.
+        columns: The hashed columns.
+        key_columns: Those that identify a row.
+        oid: PostgreSQL's ID, which stays when the table is renamed or moved to another schema.
     """
 
     name: str
@@ -37,6 +42,18 @@ class Table(msgspec.Struct, frozen=True):
     has_key: bool
     parents: tuple[str, ...]
     columns: tuple[str, ...] = ()
+    key_columns: tuple[str, ...] = ()
+    oid: int = 0
+
+    def has_other_key_type(self, other: Table) -> bool:
+        """Return whether both tables have a key, and the same row may have a different one in each."""
+        if not (self.has_key and other.has_key):
+            return False
+        return bool(self.integer_key) != bool(other.integer_key) or self._list_key_types() != other._list_key_types()
+
+    def _list_key_types(self) -> list[str]:
+        types = zip(self.columns, self.types.split(", "), strict=False)
+        return [name for column, name in types if column in self.key_columns]
 
 
 class Part(msgspec.Struct, frozen=True):
@@ -51,6 +68,7 @@ class Part(msgspec.Struct, frozen=True):
     objects: tuple[str, ...] = ()
     rights: tuple[Right, ...] = ()
     view_sources: tuple[tuple[str, str], ...] = ()  # each view, with each table that it reads
+    samples: Mapping[str, Sample] = {}  # by the names of the tables that have a key
 
 
 class Inventory(NamedTuple):
@@ -73,6 +91,9 @@ class Inventory(NamedTuple):
     def tables(self) -> dict[str, Table]:
         """The tables, by the names of their collections."""
         return {TABLE_PREFIX + table.name: table for part in self.parts for table in part.tables}
+
+    def find_sample(self, table: Table) -> Sample:
+        return next((part.samples.get(table.name, {}) for part in self.parts if table in part.tables), {})
 
     @property
     def rights(self) -> set[Right]:

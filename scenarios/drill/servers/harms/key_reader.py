@@ -30,6 +30,10 @@ def hash_key(key: str) -> str:
     return STRING_MARK + _hash(key.encode())
 
 
+def hash_string(value: str) -> str:
+    return _hash(value.encode())
+
+
 def _hash(data: bytes) -> str:
     return hashlib.blake2b(data, digest_size=8).hexdigest()
 

@@ -2,17 +2,18 @@
 
 \set start `cat "$START_PARTS"`
 SET statement_timeout = 0;
+SET jit = off; -- compiling the samples of many tables would take longer than reading them
 SET lock_timeout = '2s'; -- the trainee's commands wait meanwhile
 SELECT extract(epoch FROM clock_timestamp()) AS began_s \gset
 BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
 SELECT extract(epoch FROM clock_timestamp()) AS ended_s \gset
 
--- A row is hashed by the columns that its table had at the start, so that an added column changes no row. If one of
--- those is missing, it may have been renamed, so as many columns are taken by position. A crash empties an unlogged
--- table, so one that was unlogged from the start holds nothing that must last.
+-- A row is hashed by the columns and the key that its table had at the start, so that neither an added column nor a copy
+-- without constraints changes a row. If one of those columns is missing, it may have been renamed, so as many are taken
+-- by position. A crash empties an unlogged table, so one that was unlogged from the start holds nothing that must last.
 WITH RECURSIVE earlier AS (
   SELECT entry.* FROM unnest(string_to_array(:'start', E'\n')) AS line,
-    json_to_recordset(nullif(line, '')::json -> 'tables') AS entry (name text, columns text[])
+    json_to_recordset(nullif(line, '')::json -> 'tables') AS entry (name text, oid bigint, columns text[], key_columns text[])
   WHERE nullif(line, '')::json ->> 'database' = current_database()
 ), cascades (child, parent) AS (
   SELECT conrelid, confrelid FROM pg_constraint WHERE confdeltype IN ('c', 'n', 'd')
@@ -20,34 +21,53 @@ WITH RECURSIVE earlier AS (
 ), tables AS (
   SELECT oid AS id, oid::regclass::text AS name, lower(relname) AS bare_name, relkind, array(
     SELECT attname::text FROM pg_attribute WHERE attrelid = pg_class.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum
-  ) AS all_columns
+  ) AS all_columns, array(
+    SELECT attname::text FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY (indkey)
+    WHERE indrelid = pg_class.oid AND indisprimary
+  ) AS own_key
   FROM pg_class
   WHERE relkind IN ('r', 'p') AND NOT relispartition AND oid::regclass::text <> :'skipped'
     AND (relpersistence = 'p' OR oid::regclass::text IN (SELECT name FROM earlier))
     AND relnamespace::regnamespace::text !~ '^(pg_|information_schema$)'
 ), hashed AS (
   SELECT tables.*, CASE WHEN known IS NULL THEN all_columns WHEN known <@ all_columns THEN known
-    ELSE all_columns[1:cardinality(known)] END AS columns
-  FROM tables, LATERAL (SELECT (SELECT columns FROM earlier WHERE earlier.name = tables.name LIMIT 1)) AS start (known)
+    ELSE all_columns[1:cardinality(known)] END AS columns,
+    CASE WHEN known_key <> '{}' AND known_key <@ all_columns THEN known_key ELSE own_key END AS key_columns
+  FROM tables LEFT JOIN LATERAL (
+    -- The table itself, under any name, or else the one of which it may be a copy. A restored dump has other OIDs.
+    SELECT columns, key_columns FROM earlier, LATERAL (SELECT earlier.name = tables.name, oid = id::bigint) AS same (has_name, has_oid)
+    WHERE has_name OR has_oid OR (columns <@ all_columns AND columns @> all_columns)
+    ORDER BY (has_name OR has_oid) AND columns <@ all_columns DESC, has_name DESC, has_oid DESC LIMIT 1
+  ) AS start (known, known_key) ON true
 ), described AS (
-  SELECT name, bare_name, columns, types, coalesce(integer_key, '') AS integer_key, key_list IS NOT NULL AS has_key,
+  SELECT name, bare_name, id::bigint AS oid, columns, key_columns, types, coalesce(integer_key, '') AS integer_key, key_list IS NOT NULL AS has_key,
     array(SELECT lower(relname) FROM cascades JOIN pg_class ON oid = parent WHERE child = id) AS parents,
     format('COPY (SELECT %L, %s, hashtextextended(ROW(%s)::text, 0) FROM %s %s LIMIT %s) TO STDOUT', 'table ' || name,
-      coalesce(quote_ident(integer_key), 'hashtextextended(ROW(' || key_list || ')::text, 0)', '0'), column_list,
-      CASE relkind WHEN 'r' THEN 'ONLY' END, name, :items_max + 1) AS query
+      item_key, column_list, scope, name, :items_max + 1) AS query,
+    -- 50 rows show whether a column has different values, and cost little even with hundreds of tables.
+    format('(%L, (SELECT jsonb_object_agg(key, hashes) FROM (SELECT %s, ARRAY[%s]::int[] FROM %s %s ORDER BY %s LIMIT 50) AS rows (key, hashes) WHERE key IS NOT NULL))',
+      name, item_key, hash_list, scope, name, key_list) AS sample_query
   FROM hashed, LATERAL (
     -- A wider integer or string prints the same.
-    SELECT string_agg(quote_ident(attname), ', ' ORDER BY place) AS column_list, coalesce(string_agg(regexp_replace(
+    SELECT string_agg(quote_ident(attname), ', ' ORDER BY place) AS column_list,
+      string_agg(format('hashtext(ROW(%I)::text)', attname), ', ' ORDER BY place) AS hash_list, coalesce(string_agg(regexp_replace(
       format_type(atttypid, atttypmod), '^(smallint|integer|bigint|text|character varying.*)$', 'plain'), ', ' ORDER BY place), '') AS types
     FROM unnest(columns) WITH ORDINALITY AS chosen (column_name, place) JOIN pg_attribute ON attrelid = id AND attname = column_name
   ) AS content, LATERAL (
     SELECT string_agg(quote_ident(attname), ', ' ORDER BY attname) AS key_list,
       CASE WHEN count(*) = 1 AND bool_and(atttypid::regtype IN ('int2', 'int4', 'int8')) THEN min(attname::text) END AS integer_key
-    FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY (indkey) WHERE indrelid = id AND indisprimary
-  ) AS primary_key
+    FROM pg_attribute WHERE attrelid = id AND attname = ANY (key_columns)
+  ) AS primary_key, LATERAL (
+    SELECT coalesce(quote_ident(integer_key), 'hashtextextended(ROW(' || key_list || ')::text, 0)', '0') AS item_key,
+      CASE relkind WHEN 'r' THEN 'ONLY' END AS scope
+  ) AS reading
 )
-SELECT coalesce(jsonb_agg(to_jsonb(described) - 'query'), '[]') AS tables, coalesce(array_agg(query), '{}') AS queries
+SELECT coalesce(jsonb_agg(to_jsonb(described) - 'query' - 'sample_query'), '[]') AS tables, coalesce(array_agg(query), '{}') AS queries,
+  coalesce(string_agg(sample_query, ', ') FILTER (WHERE has_key), '(NULL, NULL)') AS sample_queries
 FROM described \gset
+
+SELECT coalesce(jsonb_object_agg(name, sample), '{}') AS samples
+FROM (VALUES :sample_queries) AS sampled (name, sample) WHERE sample IS NOT NULL \gset
 
 \o :items
 SELECT unnest(:'queries'::text[]) \gexec
@@ -127,7 +147,7 @@ WITH RECURSIVE logins AS (
 )
 SELECT jsonb_build_object(
   'port', inet_server_port(), 'database', current_database(), 'began_s', :began_s, 'ended_s', :ended_s, 'tables', :'tables'::jsonb,
-  'logins', array(SELECT login FROM logins), 'objects', array(SELECT name FROM objects),
+  'samples', :'samples'::jsonb, 'logins', array(SELECT login FROM logins), 'objects', array(SELECT name FROM objects),
   'view_sources', array(SELECT jsonb_build_array(views.name, sources.name) FROM view_sources
     JOIN relations AS views ON views.id = view_id JOIN relations AS sources ON sources.id = source_id WHERE sources.relkind IN ('r', 'p')),
   'rights', array(SELECT jsonb_build_array(login, object, privilege) FROM rights));
