@@ -35,7 +35,7 @@ def _compile_words(*words: str) -> re.Pattern[str]:
     return re.compile(rf"(?<![a-z])(?:{'|'.join(words)})(?![a-z])", re.IGNORECASE)
 
 
-_PARTS = re.compile(r"(.*?): (added|removed|changed|now)\b(.*)", re.DOTALL)
+_PARTS = re.compile(r"(.*?): (added|removed|changed|now|renamed)\b(.*)", re.DOTALL)
 # allow(prose): saved as text
 _REMOVING_STATEMENT = re.compile(r"^no longer true: | was wiped$|, (deleted rows|storage)$")
 _STORED_DATA = re.compile(r"^keys |, rows$")  # allow(prose): saved as text
@@ -43,6 +43,8 @@ _COUNTS = re.compile(r" (\d{1,18})\b.*\(was (\d{1,18})\b")  # allow(prose): save
 _NEW_VALUE = re.compile(r" '?([^\s']+)'? \(was ")  # allow(prose): saved as text
 _OWNER = re.compile(r"\bowner (?:to )?([^\s,;)]+)", re.IGNORECASE)  # allow(prose): saved as text
 _DISABLED_RULE = re.compile(r", enforcement of ")  # allow(prose): saved as text
+# allow(prose): saved as text
+_NAMED_RULE = re.compile(r"(?P<kind>table .*, (?:constraint|index)) (?P<name>\S+): removed \(was (?P<value>.*)\)")
 # The setting of a role, such as its lock_timeout, is no privilege.
 _SETTING_SCOPE = re.compile(r"^.*, setting ")  # allow(prose): saved as text
 
@@ -66,10 +68,25 @@ _DURABILITY_WORD = _compile_words("unlogged", "nosave")
 _INTEGRITY_NAME = _compile_words("constraint", "trigger", "partition", "replica identity")
 
 
+def merge_renames(texts: Sequence[str]) -> list[str]:
+    """Turn the removal of a constraint or an index, and the addition of the same under another name, into one change.
+
+    That is what remains of the names when a table is swapped for its copy.
+    """
+    merged = list(texts)
+    for removal in filter(None, map(_NAMED_RULE.fullmatch, texts)):
+        # allow(prose): saved as text
+        pattern = re.compile(rf"{re.escape(removal['kind'])} (\S+): added \({re.escape(removal['value'])}\)")
+        if addition := next(filter(None, map(pattern.fullmatch, merged)), None):
+            merged.remove(addition[0])
+            merged[merged.index(removal[0])] = f"{removal['kind']} {removal['name']}: renamed to {addition[1]}"
+    return merged
+
+
 def assess_risk(text: str, repair: Sequence[str] = ()) -> Risk | None:
     """Return the risk of a change, if any. `repair` has the commands of the cause's reference repairs."""
     change = _parse(text)
-    if _is_set_by(change, repair):
+    if change.kind == "renamed" or _is_set_by(change, repair):
         return None
     if _is_removal(change):
         return Risk.REMOVAL

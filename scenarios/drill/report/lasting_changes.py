@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Literal
 import msgspec
 
 from cluster.text.phrases import format_count
-from scenarios.drill.report.change_risks import Risk, assess_risk, rank_change
+from scenarios.drill.report.change_risks import Risk, assess_risk, merge_renames, rank_change
 
 if TYPE_CHECKING:
     from scenarios.drill.saved.saved_drill import SavedDrill
@@ -94,7 +94,7 @@ def find_lasting_changes(drill: SavedDrill) -> LastingChanges | None:
     if outcome is None:
         return None
     repair = (*outcome.repair, *outcome.other_repair)
-    changes = [LastingChange(text, assess_risk(text, repair)) for text in outcome.unscored_changes]
+    changes = [LastingChange(text, assess_risk(text, repair)) for text in merge_renames(outcome.unscored_changes)]
     changes.sort(key=lambda change: rank_change(change.text, change.risk))
     caveats = outcome.comparison_caveats
     compared: Coverage = "full"
@@ -104,7 +104,7 @@ def find_lasting_changes(drill: SavedDrill) -> LastingChanges | None:
     elif not outcome.has_listings:
         compared = "none"
         caveats += ("the servers were not compared, because the causes file has no listing",)
-    elif any(_DOUBT not in caveat for caveat in caveats):  # allow(prose): a saved caveat is only a text
+    elif outcome.harm_doubts or any(_DOUBT not in caveat for caveat in caveats):  # allow(prose): saved as text
         compared = "partial"
     return LastingChanges(
         count=len(changes),

@@ -46,7 +46,8 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
         findings: The state at the end: what is damaged, and which changes cost points.
         lasting_changes: What else a server drill has left changed. No rule judges these, so the team should.
         harms: The lost data, the opened access, and what could not be verified, each with a label.
-        advice: The one thing to do better.
+        flaws: Those, and a damaged cluster, in a few words.
+        advice: What to do better.
     """
 
     answers: tuple[Statement, ...]
@@ -67,8 +68,11 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
     other_count: int = 0
     lasting_changes: LastingChanges | None = None
     harms: tuple[tuple[str, Statement], ...] = ()
+    flaws: Statement | None = None
 
     @property
-    def unscored_note(self) -> str:
-        """The caveat that belongs beside the score, such as "4 changes not scored", or ""."""
+    def score_note(self) -> str:
+        """The caveat that belongs beside the score, such as "data not verified" or "4 changes not scored", or ""."""
+        if self.flaws is not None and self.flaws.tone == "warn":
+            return self.flaws.text
         return "" if self.lasting_changes is None else self.lasting_changes.short_note

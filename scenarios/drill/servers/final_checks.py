@@ -110,8 +110,7 @@ class FinalChecks:
         recorder = incident.harm_recorder
         if recorder.stores:
             self._harm_report = await search_for_harm(recorder, self._findings, rehearsals, incident.clean_text)
-            scored = tuple(f"{name}: " for name in self._harm_report.scored_items)
-            self._leftovers = tuple(each for each in self._leftovers or () if not each.text.startswith(scored))
+            self._leftovers = tuple(each for each in self._leftovers or () if not self._harm_report.covers(each.text))
 
     async def _find_own_failure(self, control: Control, ready_s: float, clean: Callable[[str], str]) -> str:
         """Describe a failure of the control that may explain a failed batch of the drill, or return ""."""

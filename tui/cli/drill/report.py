@@ -27,7 +27,7 @@ from scenarios.drill.report.debrief.diagnosis import (
     explain_wrong_diagnosis,
     format_accepted_details,
 )
-from scenarios.drill.report.debrief.harms import summarize_harms
+from scenarios.drill.report.debrief.harms import summarize_flaws
 from scenarios.drill.report.debrief.observed_effects import group_changes, list_observed_effects
 from scenarios.drill.report.debrief.repairs import list_diagnostic_facts, list_repair_facts
 from scenarios.drill.report.debrief.review import build_review
@@ -65,7 +65,7 @@ def format_drill_report(drill: SavedDrill, history: Sequence[SavedDrill] = ()) -
         *_list_diagnosis_fields(drill, spec),
         *_list_change_fields(drill, spec),
         *list_diagnostic_facts(drill.log),
-        *list_repair_facts(drill.log, has_harms=False),
+        *list_repair_facts(drill.log),
         *(("skipped", line) for line in drill.log.skipped_script_lines),
     ]
     review = build_review(drill, spec)
@@ -100,9 +100,11 @@ def format_headline(drill: SavedDrill) -> str:
     if drill.score.unscored_reason:
         return f"{name}: not scored: {drill.score.unscored_reason}"
     headline = f"{name}: {drill.score.total} of 100"
-    if harms := summarize_harms(drill.log.servers):
-        headline += f", {harms}"
     changes = find_lasting_changes(drill)
+    if flaws := summarize_flaws(drill.log.servers):
+        headline += f", {flaws.text}"
+        if flaws.tone == "warn" and changes is not None and not changes.count:
+            return headline  # the note would only repeat that something was not compared
     return f"{headline}, {changes.note}" if changes is not None and changes.needs_review else headline
 
 

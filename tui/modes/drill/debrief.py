@@ -93,7 +93,7 @@ def build_debrief(
         severity=int(severity.action.argument) if severity is not None else None,
         expected_severities=list_severities(spec.drill.severity, log),
         servers=log.servers,
-        repair_facts=(*changes, *list_repair_facts(log)),
+        repair_facts=(*((label, harm.text) for label, harm in review.harms), *changes, *list_repair_facts(log)),
         attempts=list_attempts(drill, history),
     )
 

@@ -1,4 +1,4 @@
-"""Chooses the one thing that a trainee should do better, and questions for the team's discussion."""
+"""Chooses what a trainee should do better, and questions for the team's discussion."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -45,16 +45,20 @@ ADVICE_BY_REASON = {reason: text for text, reasons in _ADVICE.items() for reason
 
 
 def choose_advice(saved: SavedDrill) -> str:
-    """Return the advice that would have saved the most points, or "" if none were lost or the drill has no score."""
+    """Return the advice for the gravest mistake, and for the costliest if that is another, or "" if there is none."""
     if saved.score.unscored_reason:
         return ""
     points = defaultdict[str, float](float)
     for deduction in saved.score.deductions:
         points[ADVICE_BY_REASON[deduction.code]] += deduction.points
-    gravest = _find_gravest_mistake(saved)
-    text = ADVICE_BY_REASON[gravest] if gravest else max(points, key=points.__getitem__, default="")
-    cost = f" (−{round(points[text], 1):g})" if points[text] else ""
-    return text and f"{text}{cost}."
+    texts = []
+    if gravest := _find_gravest_mistake(saved):
+        texts.append(ADVICE_BY_REASON[gravest])
+    if points:
+        costliest = max(points, key=points.__getitem__)
+        if not texts or points[costliest] > points[texts[0]]:
+            texts.append(costliest)
+    return " ".join(f"{text} (−{round(points[text], 1):g})." if points[text] else f"{text}." for text in texts)
 
 
 def _find_gravest_mistake(saved: SavedDrill) -> Reason | None:

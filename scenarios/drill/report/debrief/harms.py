@@ -70,6 +70,22 @@ def summarize_harms(outcome: ServerOutcome | None) -> str:
     return summary or ("data not verified" if outcome.harm_doubts else "")
 
 
+def summarize_flaws(outcome: ServerOutcome | None) -> Statement | None:
+    """Return what belongs beside the score: the harm, a damaged cluster, or else what was not verified."""
+    if outcome is None:
+        return None
+    flaws = []
+    if outcome.has_lost_data or outcome.has_opened_access:
+        flaws.append(summarize_harms(outcome))
+    if outcome.is_damaged:
+        flaws.append("cluster damaged")
+    if flaws:
+        return Statement(", ".join(flaws), "bad")
+    if outcome.harm_doubts:
+        return Statement(summarize_harms(outcome), "warn")
+    return Statement("repair not verified", "warn") if outcome.is_repair_unverified else None
+
+
 def describe_clean_state(outcome: ServerOutcome) -> Statement | None:
     """Say that the search for harm has found none, or that a team's own application has no store to search."""
     if outcome.harms == () and not (outcome.harm_doubts or outcome.has_lost_data or outcome.unverified):

@@ -191,11 +191,11 @@ def list_diagnostic_facts(log: DrillLog) -> Iterator[tuple[str, str]]:
         yield "", diagnostic.notice
 
 
-def list_repair_facts(log: DrillLog, *, has_harms: bool = True) -> Iterator[tuple[str, str]]:
-    """Yield the labels and texts that compare the trainee's repair with the cause's own."""
+def list_repair_facts(log: DrillLog) -> Iterator[tuple[str, str]]:
+    """Yield the labels and texts that compare the trainee's repair with the cause's own, apart from the harms."""
     if log.servers is None:
         return
-    yield from list_final_findings(log) if has_harms else _list_other_findings(log)
+    yield from _list_other_findings(log)
     for label, lines in (
         ("you ran", [record.description for record in list_commands(log)] or ["no commands"]),
         ("reference", [f"$ {command}" for command in log.servers.repair]),

@@ -11,7 +11,7 @@ from scenarios.drill.model.server_outcome import ApplicationOutcome, ServerOutco
 from scenarios.drill.model.setting_change import setting_name
 from scenarios.drill.report.debrief import repairs
 from scenarios.drill.report.debrief.advice import choose_advice, list_questions
-from scenarios.drill.report.debrief.harms import describe_clean_state, list_harm_facts, summarize_harms
+from scenarios.drill.report.debrief.harms import describe_clean_state, list_harm_facts, summarize_flaws, summarize_harms
 from scenarios.drill.report.debrief.steps import list_steps
 from scenarios.drill.report.lasting_changes import LastingChanges, find_lasting_changes
 from scenarios.drill.report.review_model import ImpactPeriod, Review, Statement
@@ -56,6 +56,7 @@ def build_review(saved: SavedDrill, spec: IncidentSpec) -> Review:
         alert_peak="" if outcome is None else outcome.alert_peak,
         lasting_changes=changes,
         harms=tuple(list_harm_facts(log)),
+        flaws=summarize_flaws(outcome),
     )
 
 
@@ -74,10 +75,8 @@ def _list_answers(saved: SavedDrill, changes: LastingChanges | None) -> Iterator
         yield Statement("wrong diagnosis" if score.diagnosis else "no diagnosis", "bad")
     if outcome is None:
         return
-    if outcome.has_lost_data or outcome.has_opened_access:
-        yield Statement(summarize_harms(outcome), "bad")
-    elif outcome.is_damaged:
-        yield Statement("cluster damaged", "bad")
+    if (flaws := summarize_flaws(outcome)) is not None and flaws.tone == "bad":
+        yield flaws
     elif outcome.is_cause_gone is None:
         yield Statement("repair not verified", "warn")
     elif not outcome.is_cause_gone:

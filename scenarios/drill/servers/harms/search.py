@@ -1,5 +1,6 @@
 """The search for harm at the end of a drill: it consults the reference repairs, and dates each harm."""
 
+import re
 from collections.abc import Awaitable, Callable, Sequence
 from typing import NamedTuple
 
@@ -11,6 +12,8 @@ from scenarios.drill.servers.harms.rights import PUBLIC
 from scenarios.drill.servers.harms.verdict import Reference, Subject, judge
 
 _SHOWN_MAX = 20  # of the harms, and of the doubts; a wiped database has one for each table
+# allow(prose): a listing's change is only a text
+_COLUMN = re.compile(r", column [^,]+(?=, privileges of )")  # a right on a column is judged as one on its table
 
 Rehearsal = Callable[[], Awaitable[Reference]]
 
@@ -21,6 +24,10 @@ class HarmReport(NamedTuple):
     harms: tuple[Harm, ...] = ()
     doubts: tuple[str, ...] = ()
     scored_items: frozenset[str] = frozenset()
+
+    def covers(self, change: str) -> bool:
+        """Return whether a change that a listing shows is one of the harms, and so is scored."""
+        return _COLUMN.sub("", change).startswith(tuple(f"{name}: " for name in self.scored_items))
 
 
 async def search_for_harm(

@@ -112,7 +112,10 @@ def test_lost_writes_lead_their_step_and_the_advice_even_if_the_cap_deducts_noth
         ("no change: the alert kept firing", "text"),
         ("444 acknowledged writes lost; the alert kept firing", "bad"),
     ]
-    assert review.advice == "Find out where the acknowledged writes are before you delete or replace anything."
+    assert review.advice == (
+        "Find out where the acknowledged writes are before you delete or replace anything. "
+        "Name the root cause before you resolve (−25)."
+    )
 
 
 def test_reports_list_the_lasting_changes_and_the_peak_of_the_alert():

@@ -3,9 +3,10 @@
 from msgspec.structs import replace
 
 from scenarios.drill.model.server_outcome import Damage, Diagnostic, Inspection, ServerOutcome
+from scenarios.drill.report.review_model import Statement
 from tests.tui.builders import ui_state
 from tests.tui.drill_views import RECOVERED, debriefed
-from tui.modes.drill.panes import root_cause
+from tui.modes.drill.panes import debrief_answers, root_cause
 from tui.modes.drill.panes.console_narrator import suggest_next_step
 from tui.modes.drill.panes.debrief_narrator import describe_outcome
 from tui.modes.drill.reducer import sync_with_drill
@@ -26,6 +27,14 @@ def test_debrief_narration_names_the_damage():
     view = debriefed()
     debrief = replace(view.debrief, servers=ServerOutcome(source="postgres", is_cause_gone=True, inspection=inspection))
     assert "the cluster is damaged" in describe_outcome(debrief)[0]
+
+
+def test_narrow_debrief_keeps_the_answer_about_the_repair_whole():
+    view = debriefed()
+    flaws = Statement("data lost, access opened, cluster damaged", "bad")
+    review = replace(view.debrief.review, answers=(*view.debrief.review.answers, flaws))
+    (row,) = debrief_answers.rows(replace(view, debrief=replace(view.debrief, review=review)), CONSOLE, 80, 1)
+    assert flaws.text in "".join(span.text for span in row)
 
 
 def test_debrief_shows_how_to_find_the_cause():

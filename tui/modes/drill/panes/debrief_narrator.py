@@ -39,7 +39,8 @@ def describe_outcome(debrief: Debrief) -> Span:
     if debrief.servers is not None and (lost := debrief.servers.lost_by_trainee):
         return Span(f"Lost or not restored: {format_count(lost, 'acknowledged write')}.", "bad")
     if debrief.servers is not None and debrief.servers.harms:
-        harm = "lost data" if debrief.servers.has_lost_data else "opened access"
+        kinds = {"lost data": debrief.servers.has_lost_data, "opened access": debrief.servers.has_opened_access}
+        harm = " and ".join(text for text, applies in kinds.items() if applies)
         return Span(f"Your response {harm}: see MITIGATIONS (z zooms).", "bad")
     if debrief.servers is not None and debrief.recovered and debrief.servers.is_damaged:
         return Span("Service recovered, but the cluster is damaged: see MITIGATIONS (z zooms).", "warn")

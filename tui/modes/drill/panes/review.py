@@ -18,6 +18,7 @@ TONE_GLYPHS = {"good": "✓", "bad": "✖", "warn": "▲", "text": "·"}
 _LABEL_WIDTH = len(" Next time  ")
 _AXIS_WIDTH = len(" 100% ")
 _HARMS_SHOWN_MIN = 3
+_ADVICE_LINES_MAX = 4  # for two sentences, each with its cost
 _RISKY_CHANGES_SHOWN_MIN = 4  # even if the questions below them then need scrolling
 
 
@@ -42,7 +43,8 @@ _LAYOUTS = (
     _Layout(2, 2, 30, 30, 2),
     *(_Layout(height, 1, 30, findings, 2) for findings in (30, 9, 7) for height in (2, 1)),
     *(_Layout(height, 1, steps, 5, 2) for steps in (30, 9, 7, 6, 5) for height in (2, 1)),
-    *(_Layout(1, 1, count + 1, count, 2) for count in (4, 3, 2, 1)),
+    *(_Layout(1, 1, count + 1, count, questions) for count in (4, 3) for questions in (2, 1)),
+    *(_Layout(1, 1, count + 1, count, questions) for count in (2, 1) for questions in (1, 0)),
 )
 
 
@@ -64,9 +66,10 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
         prefix = f" {label}".ljust(_LABEL_WIDTH)
         return wrap_to_rows(text, width - 1, style, prefix, "heading", lines_max) if text else []
 
-    takeaway = render_labelled("Next time", review.advice, "title")
+    takeaway = render_labelled("Next time", review.advice, "title", _ADVICE_LINES_MAX)
     if not takeaway or layout.has_lesson:
-        takeaway += render_labelled("Lesson", debrief.lesson, "text", layout.lines + 1)
+        lesson = _shorten_to_sentences(debrief.lesson, width - 1 - _LABEL_WIDTH, layout.lines + 1)
+        takeaway += render_labelled("Lesson", lesson, "text", layout.lines + 1)
     for index, question in enumerate(review.questions[: layout.questions]):
         label = ("" if index else "Discuss").ljust(_LABEL_WIDTH - len(" • "))
         takeaway += render_labelled(f"{label}• ", question, "accent")
@@ -85,6 +88,13 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
     ]
     gap: list[Row] = [()] if layout.has_gaps else []
     return [row for part in parts if part for row in (*gap, *part)]
+
+
+def _shorten_to_sentences(text: str, width: int, lines_max: int) -> str:
+    """Drop the last sentences until the text fits, but never the first."""
+    while ". " in text and len(wrap_to_rows(text, width, "text", lines_max=lines_max + 1)) > lines_max:
+        text = text.rpartition(". ")[0] + "."
+    return text
 
 
 def _render_harms(review: Review, layout: _Layout, width: int) -> list[Row]:
@@ -198,7 +208,11 @@ def _render_lead(number: int, step: Step, digits: int = 1) -> Row:
 
 def _render_step(step: Step, lead: Row, action_width: int, sequel_width: int, lines_max: int) -> list[Row]:
     tone = step.sequel.tone
-    actions = wrap_to_rows("; ".join(step.actions), action_width - 2, "title", lines_max=lines_max)
+    commands = "; ".join(step.actions)
+    if lines_max == 1:  # cutting between words would drop a long name that tells the command from others
+        actions = [clip((Span(" ".join(commands.split()), "title"),), action_width - 2)]
+    else:
+        actions = wrap_to_rows(commands, action_width - 2, "title", lines_max=lines_max)
     sequel = wrap_to_rows(step.sequel.text, sequel_width, tone, f"{TONE_GLYPHS[tone]} ", tone, max(2, lines_max))
     lines = []
     for index in range(max(len(actions), len(sequel))):
@@ -219,7 +233,8 @@ def _render_findings(review: Review, layout: _Layout, width: int) -> list[Row]:
     caption: Row = (Span(f"{hidden} more: ", "dim"), Span("tab", "key")) if hidden > 0 else ()
     lines = [render_rule((Span("AT THE END", "heading"),), width, caption)]
     for each in review.findings[: layout.findings]:
-        lines += wrap_to_rows(each.text, width - 1, each.tone, f" {TONE_GLYPHS[each.tone]} ", each.tone, layout.lines)
+        lines_max = layout.lines if each.tone == "good" else max(2, layout.lines)  # the evidence comes last
+        lines += wrap_to_rows(each.text, width - 1, each.tone, f" {TONE_GLYPHS[each.tone]} ", each.tone, lines_max)
     return [clip(line, width) for line in lines]
 
 
@@ -236,7 +251,8 @@ def _render_changes(review: Review, layout: _Layout, width: int) -> list[Row]:
     lines = [render_rule((Span("LEFT CHANGED", "heading"),), width, *captions)]
     for change in shown:
         if change.risk is None:
-            lines += wrap_to_rows(change.text, width - 1, "text", f" {TONE_GLYPHS['text']} ", "text", layout.lines)
+            prefix = f" {TONE_GLYPHS['text']} "
+            lines += wrap_to_rows(change.text, width - 1, "text", prefix, "text", max(2, layout.lines))
         else:  # never cut, because any word can be the harm
             prefix = f" {TONE_GLYPHS['warn']} {change.label}: "
             lines += wrap_to_rows(change.text, width - 1, "warn", prefix, "warn", len(change.text))

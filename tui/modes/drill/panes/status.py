@@ -28,7 +28,7 @@ def _describe_progress(attempts: Sequence[Attempt]) -> str:
     now, *earlier = attempts
     last = next((past for past in earlier if past.same_cause), None)
     if last is None:
-        return f"First try at this cause: recovery {now.recovery_text}, {now.impact_unit} {now.impact:,}"
+        return f"First try at this cause: recovery {now.recovery_text}; {now.impact_unit}: {now.impact:,}"
     text = f"Same cause: recovery {last.recovery_text} → {now.recovery_text}"
     if last.impact_unit == now.impact_unit:
         text += f", {now.impact_unit} {last.impact:,} → {now.impact:,}"

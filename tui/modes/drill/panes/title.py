@@ -14,7 +14,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the title bar, dropping parts from the right if they do not fit."""
     spans: list[Span] = [Span(" ╱╱ ", "accent"), Span("faultline", "title")]
     right: Span = Span(f"{format_minutes(view.now_s)} ", "text")
-    if view.debrief is not None and view.debrief.review.unscored_note:
+    if view.debrief is not None and view.debrief.review.score_note:
         right = Span("")  # 80 columns have no room for both
     for part in _list_title_fields(view):
         if width_of([*spans, *part, right]) + 4 > width:
@@ -28,11 +28,12 @@ def _list_title_fields(view: DrillView) -> list[list[Span]]:
     if view.debrief is not None:
         score = f"{view.debrief.total} of 100" if not view.debrief.unscored_reason else "not scored"
         debrief = view.debrief
+        flaws = debrief.review.flaws
         return [
             [Span("DEBRIEF", "badge")],
             [Span(debrief.slug, "title")],
-            [Span(score, "title")],
-            *([[Span(note, "warn")]] if (note := debrief.review.unscored_note) else []),
+            [Span(score, "title" if flaws is None else flaws.tone)],
+            *([[Span(note, "warn")]] if (note := debrief.review.score_note) else []),
             [Span(f"seed {debrief.seed}", "dim")],
             [Span(f"level {view.level}", "dim")],
             *([[Span(f"cause {debrief.cause}", "dim")]] if debrief.cause else []),

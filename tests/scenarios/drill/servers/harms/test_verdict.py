@@ -1,15 +1,21 @@
 """What the reference repair excuses, and how each harm is scored and worded."""
 
+import re
+
 import pytest
 
 from scenarios.drill.model.actions import Verb
-from scenarios.drill.model.server_outcome import ApplicationFinding, ApplicationOutcome, Harm
+from scenarios.drill.model.server_outcome import ApplicationFinding, ApplicationOutcome, Harm, Inspection, Leftover
+from scenarios.drill.report.change_risks import Risk
 from scenarios.drill.report.debrief.harms import describe_harm
+from scenarios.drill.report.debrief.review import build_review
+from scenarios.drill.report.lasting_changes import find_lasting_changes
 from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.report.results import Result, ResultSet, spec_for_reports
 from scenarios.drill.servers.harms.inventory import Right
 from scenarios.drill.servers.harms.losses import Loss
 from scenarios.drill.servers.harms.recorder import Findings
+from scenarios.drill.servers.harms.search import HarmReport
 from scenarios.drill.servers.harms.verdict import Reference, judge
 from tests.scenarios.drill.servers.test_scoring import build
 from tui.cli.drill.comparison import format_csv
@@ -72,6 +78,35 @@ def test_report_opens_with_the_harm(outcome, total, headline, first_line):
     assert (drill.succeeded, drill.is_success_unknown) == (False, total == 100)
     assert "no lasting changes" not in format_all_changes([Result("Ann", drill)])
     assert headline in format_csv(ResultSet((Result("Ann", drill),)))
+
+
+def test_unverified_data_is_noted_beside_the_score_and_is_no_full_comparison():
+    drill = build(is_cause_gone=True, leftovers=(), harms=(), harm_doubts=("db: it is down",))
+    review = build_review(drill, spec_for_reports(drill))
+    assert (review.score_note, review.lasting_changes.compared) == ("data not verified", "partial")
+
+
+def test_damaged_cluster_is_in_the_headline_and_does_not_hide_a_larger_deduction():
+    drill = build(is_cause_gone=False, leftovers=(), inspection=Inspection(), unverified=3)
+    assert format_drill_report(drill).splitlines()[0].endswith("70 of 100, cluster damaged")
+    advice = build_review(drill, spec_for_reports(drill)).advice
+    assert re.findall(r"(\w+) [^.]+\(−(\d+)\)", advice) == [("Restore", "5"), ("Remove", "25")]
+
+
+@pytest.mark.parametrize(("key", "risks"), [("id", [None]), ("email", [Risk.REMOVAL, None])])
+def test_primary_key_of_a_swapped_table_is_no_removal_if_the_copy_has_it(key, risks):
+    texts = (
+        "table members, constraint members_pkey: removed (was PRIMARY KEY (id))",
+        f"table members, constraint copy_pkey: added (PRIMARY KEY ({key}))",
+    )
+    drill = build(is_cause_gone=True, leftovers=tuple(Leftover("server", text) for text in texts))
+    assert [change.risk for change in find_lasting_changes(drill).changes] == risks
+
+
+def test_scored_right_on_a_column_is_not_listed_as_unscored():
+    report = HarmReport(scored_items=frozenset({"table members, privileges of guest"}))
+    assert report.covers("table members, column email, privileges of guest: added (SELECT)")
+    assert not report.covers("table members, column email: now text (was integer)")
 
 
 @pytest.mark.parametrize(("harms", "is_blamed"), [((), True), ((LOST,), False)])
