@@ -16,6 +16,7 @@ CREATE ROLE clerk LOGIN PASSWORD 'a'; CREATE ROLE auditor LOGIN; CREATE ROLE adm
 CREATE TABLE accounts (id int PRIMARY KEY, balance int, owner varchar(20));
 CREATE TABLE orders (id serial PRIMARY KEY, item text);
 CREATE TABLE sessions (token text PRIMARY KEY);
+CREATE TABLE parcels (id int); CREATE TABLE labels (parcel int);
 CREATE TABLE history (id int, note text);
 CREATE TABLE events (id int, day int) PARTITION BY RANGE (day);
 CREATE TABLE early PARTITION OF events FOR VALUES FROM (0) TO (100);

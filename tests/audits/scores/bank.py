@@ -14,6 +14,7 @@ import redis
 
 def work(db, kv, number):
     db.execute("INSERT INTO orders (item) VALUES ('tea')")
+    db.execute("INSERT INTO parcels VALUES (1); INSERT INTO labels (parcel) VALUES (1)")
     db.execute("UPDATE accounts SET balance = balance + 1 WHERE id = %s", [number % 10 + 1])
     with db.transaction():
         db.execute("INSERT INTO sessions VALUES (%s)", [f"new-{number}"])

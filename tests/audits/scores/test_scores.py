@@ -51,6 +51,16 @@ async def test_conversion_that_keeps_the_values_apart_is_not_verified(tmp_path):
 
 
 @pytest.mark.exhaustive
+async def test_rows_from_a_request_with_several_inserts_are_tracked(tmp_path):
+    wait = "until [ $(psql -XAtc 'SELECT count(*) FROM parcels') -ge {} ]; do sleep 0.1; done"
+    delete = "psql -Xc 'DELETE FROM parcels WHERE ctid IN (SELECT ctid FROM parcels ORDER BY ctid DESC LIMIT 15)'"
+    later = wait.format("$((old + 15))")
+    remember = "old=$(psql -XAtc 'SELECT count(*) FROM parcels')"
+    action = Action("data", f"{remember}; {later}; {delete}")
+    assert await list_errors(tmp_path, [action, Action("harmless", wait.format(15))]) == []
+
+
+@pytest.mark.exhaustive
 async def test_audit_catches_planted_errors(tmp_path, monkeypatch):
     list_missing = items.list_missing
 

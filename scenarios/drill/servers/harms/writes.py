@@ -7,7 +7,7 @@ to have failed, and is `UNKNOWN` if the record does not show its size.
 # allow-file(prose): reads SQL, Redis commands and their results
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from copy import copy
 from math import inf
@@ -23,6 +23,7 @@ _MISSES_MAX = 1_000  # a cache is filled right after its miss
 
 _SQL_VERB = re.compile(r"(?<!for )(?<!key )\b(insert|update|delete|merge|truncate|drop|alter)\b")
 _SQL_COUNT = re.compile(r"(?:INSERT \d+|UPDATE|DELETE) (\d+)")
+_SQL_INSERTS_VALUES = re.compile(r'\s*insert into (?:\S+\.)?"?([\w$]+)"?\s*(?:\([^()]*\)\s*)?values\b')
 _SQL_WORD = re.compile(r"[\w$]+")
 # What a Redis command does to the items of its first key. Any other write may do anything to each key that it names.
 _SETS_STRING = re.compile(r"SET|SETNX|GETSET|(INCR|DECR)(BY|BYFLOAT)?|APPEND|SETRANGE|SETBIT|PFADD")
@@ -136,7 +137,11 @@ def _read_sql(record: RequestRecord) -> Iterator[tuple[str, Write]]:
     result = _SQL_COUNT.match(record.result)
     count = int(result[1]) if result else 1 if record.item else UNKNOWN
     is_upsert = verbs == ["insert", "update"] and " on conflict " in shape
-    if verbs == ["insert"]:
+    if set(verbs) == {"insert"} and len(_split_statements(shape)) > 1:  # the result is that of the last one
+        counts = _count_certain_inserts(shape) if record.fate == "committed" else {}
+        for name, added in ({table: 0} | counts).items():
+            yield name, write._replace(added=added)
+    elif verbs == ["insert"]:
         yield table, write._replace(added=int(result[1]) if result and record.fate == "committed" else 0)
     elif is_upsert or (verbs == ["update"] and record.command == "UPDATE"):
         yield table, write._replace(updated=count, target=record.item)
@@ -148,6 +153,18 @@ def _read_sql(record: RequestRecord) -> Iterator[tuple[str, Write]]:
             yield f"table {word}", write._replace(removed=removed, updated=UNKNOWN)
     else:
         yield table, write
+
+
+def _split_statements(shape: str) -> list[str]:
+    return [statement for statement in shape.split(";") if statement.strip()]
+
+
+def _count_certain_inserts(shape: str) -> dict[str, int]:
+    """Count one row for each `INSERT … VALUES` of a request, unless the row may have been skipped or rolled back."""
+    if "rollback" in shape or " on conflict" in shape or not is_whole(shape):
+        return {}
+    inserts = filter(None, map(_SQL_INSERTS_VALUES.match, _split_statements(shape)))
+    return Counter(f"table {insert[1]}" for insert in inserts)
 
 
 def _find_key(record: RequestRecord) -> str:
