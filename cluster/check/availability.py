@@ -5,6 +5,7 @@ A *gap* is a period in which clients send requests but no operation succeeds:
 - A gap ends at the next `ok`, never at a `fail` or `info`.
 - A gap also ends where the workload stops, because a stopped workload is not an outage. The workload counts as stopped
   from the start of any period of `IDLE_US` without a pending operation.
+- In a cluster with zones, a gap does not start before distance allows one of the pending operations to succeed.
 
 Gaps never overlap. A healthy run has one short gap per operation, so only gaps of at least `OUTAGE_MIN_US` count.
 
@@ -55,12 +56,18 @@ class Availability(msgspec.Struct, frozen=True):
 class GapMeter:
     """Measures gaps incrementally. Feed it the records of all clients in time order.
 
-    `on_gap` receives each gap of at least `outage_min_us` when it ends.
+    `on_gap` receives each gap of at least `outage_min_us` when it ends. `predict_distance_us` returns the time that
+    distance adds to an invocation.
     """
 
     def __init__(
-        self, outage_min_us: Micros = OUTAGE_MIN_US, on_gap: Callable[[Outage], None] = lambda gap: None
+        self,
+        outage_min_us: Micros = OUTAGE_MIN_US,
+        on_gap: Callable[[Outage], None] = lambda gap: None,
+        predict_distance_us: Callable[[HistoryLine], Micros] = lambda line: 0,
     ) -> None:
+        self._predict_distance_us = predict_distance_us
+        self._due_us: dict[int, Micros] = {}  # by process, for each pending operation to which distance adds time
         self._on_gap = on_gap
         self._floor_us = outage_min_us
         self._waiting_processes: set[int] = set()  # processes with a pending operation
@@ -83,14 +90,20 @@ class GapMeter:
                 self._add_gap(Outage(self._gap_begin_us, before_us))
                 self._gap_begin_us = None
             self._waiting_processes.add(line.process)
-            if self._gap_begin_us is None:
-                self._gap_begin_us = line.at_us
+            due_us = line.at_us + self._predict_distance_us(line)
+            if due_us > line.at_us:
+                self._due_us[line.process] = due_us
+            if self._gap_begin_us is None or due_us < self._gap_begin_us:
+                self._gap_begin_us = due_us
             return
         self._waiting_processes.discard(line.process)
+        self._due_us.pop(line.process, None)
         if line.kind == "ok":
             if self._gap_begin_us is not None:
                 self._add_gap(Outage(self._gap_begin_us, line.at_us))
             self._gap_begin_us = line.at_us if self._waiting_processes else None
+            if self._due_us and len(self._due_us) == len(self._waiting_processes):
+                self._gap_begin_us = max(line.at_us, min(self._due_us.values()))
 
     def snapshot(self) -> Availability:
         """Return the metrics so far, counting an unfinished gap up to the last record."""

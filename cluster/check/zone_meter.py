@@ -1,6 +1,6 @@
 """Measures what the clients of each zone experience, and knows how long their requests take when nothing is wrong."""
 
-from collections import deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable
 from statistics import median_low
 from typing import Final, NamedTuple
@@ -15,6 +15,8 @@ from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 _SAMPLES_MAX: Final = 7
 # An older request says nothing about the present. Even one client in a far zone completes both kinds in this time.
 _SAMPLE_AGE_MAX_US: Final[Micros] = 10 * SECOND
+# All latencies of a run are counted in buckets of this width, which bounds their memory.
+_BUCKET_US: Final[Micros] = 100
 
 
 class _Sample(NamedTuple):
@@ -49,6 +51,8 @@ class ZoneMeter:
         self._leader: NodeId = ""  # the node that served the latest request
         self._invoked_us: dict[int, Micros] = {}  # by process
         self._records: dict[str, _ZoneRecord] = {}
+        self._run_writes = defaultdict[str, Counter[int]](Counter)  # by zone and bucket
+        self._run_reads = defaultdict[str, Counter[int]](Counter)
 
     def handle_event(self, event: Event) -> None:
         if isinstance(event, LabOpened):
@@ -76,7 +80,8 @@ class ZoneMeter:
         if not self._zones:
             return
         client = self._find_client(line.process)
-        record = self._records[self._zones.zone_of_client(client)]
+        zone = self._zones.zone_of_client(client)
+        record = self._records[zone]
         record.clients.add(client)
         if line.kind == "invoke":
             self._invoked_us[line.process] = line.at_us
@@ -89,6 +94,9 @@ class ZoneMeter:
             return
         record.unserved_since_us = None
         self._leader = line.node
+        if invoked_us is not None:
+            buckets = self._run_reads[zone] if line.f == "read" else self._run_writes[zone]
+            buckets[(line.at_us - invoked_us) // _BUCKET_US] += 1
         if line.node != record.node:  # this request has also searched for the new leader
             record.node = line.node
             record.forget_latencies()
@@ -115,11 +123,22 @@ class ZoneMeter:
             write_us=_find_median_us(record.writes, now_us),
             read_us=_find_median_us(record.reads, now_us),
             unserved_us=max(0, unserved_us),
+            run_write_us=_find_run_median_us(self._run_writes[name]),
+            run_read_us=_find_run_median_us(self._run_reads[name]),
         )
 
 
 def _is_served(line: HistoryLine) -> bool:
     return line.kind == "ok" or line.error == NOT_SWAPPED
+
+
+def _find_run_median_us(buckets: Counter[int]) -> Micros | None:
+    remaining = (buckets.total() + 1) // 2
+    for bucket in sorted(buckets):
+        remaining -= buckets[bucket]
+        if remaining <= 0:
+            return bucket * _BUCKET_US
+    return None
 
 
 def _find_median_us(samples: deque[_Sample], now_us: Micros) -> Micros | None:

@@ -29,8 +29,8 @@ class OperationStats:
         self._to_lab_time = to_lab_time
         self.counts = {"invoke": 0, "ok": 0, "fail": 0, "info": 0}
         self.latencies_us: list[Micros] = []
-        self.gaps = GapMeter()
         self.service = ServiceReporter()
+        self.gaps = GapMeter(predict_distance_us=self.service.zones.predict_latency_us)
         self.target_rate = 0
         self.clients_starting = False
         self.write_listeners: list[Callable[[Micros], None]] = []
@@ -53,7 +53,7 @@ class OperationStats:
         """Replace `gaps` with a new meter when the cluster is reset. Later events still include the earlier gaps."""
         self._earlier_unavailable_us = self._unavailable_us()
         self._earlier_longest_gap_us = self._longest_gap_us()
-        self.gaps = GapMeter()
+        self.gaps = GapMeter(predict_distance_us=self.service.zones.predict_latency_us)
 
     def build_event(self, now: Micros) -> OpsCounted:
         """Return the totals and the percentiles of `latencies_us`, and clear `latencies_us` for the next interval."""

@@ -3,8 +3,10 @@
 The remaining stages start the non-voting nodes and the workload, and send a rumour.
 """
 
+import asyncio
+
 from cluster.clock.monotonic import now_us
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, SECOND, Micros
 from cluster.lab.supervisor.lab import Lab
 from cluster.lab.supervisor.workload import LEADER_TIMEOUT_US
 from cluster.telemetry.queries.roster import find_running_leader
@@ -43,6 +45,8 @@ async def _start_workload(lab: Lab) -> None:
     )
     lab.launcher.start_clients("started")
     await lab.event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_TIMEOUT_US)
+    if zones := lab.launcher.places.zones:  # a far follower does not know the leader yet, so it cannot redirect
+        await asyncio.sleep(zones.longest_round_trip_us / SECOND)
     lab.workload.set_rate(lab.workload.rate if lab.workload.enabled else 0.0)
     while not await lab.workload.wait_for_clients():
         continue  # the process that started the lab enforces the timeout

@@ -16,6 +16,7 @@ class ZoneService(msgspec.Struct, frozen=True, array_like=True):
         write_us, read_us: The median latency of the last few requests that this node served, or None.
         unserved_us: For how long they have been trying without a success. While all is well, this is at most the age
             of one request.
+        run_write_us, run_read_us: The median latency of all their successful requests so far, to 0.1 ms, or None.
     """
 
     zone: str
@@ -24,6 +25,8 @@ class ZoneService(msgspec.Struct, frozen=True, array_like=True):
     write_us: Micros | None
     read_us: Micros | None
     unserved_us: Micros
+    run_write_us: Micros | None = None
+    run_read_us: Micros | None = None
 
 
 class ServiceReport(msgspec.Struct, frozen=True, array_like=True):
