@@ -15,6 +15,8 @@ from msgspec.structs import replace
 from cluster.commands.quantities import format_exact_duration
 from cluster.commands.settings import (
     DETECTOR_NAMES,
+    bug_settings,
+    bugs_in,
     describe_unknown_setting,
     find_setting,
     list_setting_names,
@@ -137,6 +139,20 @@ def parse_assignment(text: str) -> TuningChange:
         return validate_setting(Word(name, 1), Word(value.strip(), 1))
     except ParseError as error:
         raise UsageError(f"{name}: {error.problem}") from error
+
+
+def separate_bugs(
+    bugs: Iterable[str], changes: Iterable[TuningChange]
+) -> tuple[tuple[str, ...], tuple[TuningChange, ...]]:
+    """Return the values of `--break` and `--set`, after moving each change that injects a bug to the former."""
+    names = list(bugs)
+    remaining = []
+    for name, value in changes:
+        if name not in bug_settings() or not bugs_in(with_setting(Policy(), name, value)):
+            remaining.append((name, value))
+        elif name not in names:
+            names.append(name)
+    return tuple(names), tuple(remaining)
 
 
 def with_tuning(policy: Policy, changes: Iterable[TuningChange]) -> Policy:

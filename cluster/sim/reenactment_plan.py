@@ -89,6 +89,14 @@ class LineOrigin(msgspec.Struct, frozen=True, array_like=True):
     startup_us: Micros = 0
 
 
+class WriteLatency(msgspec.Struct, frozen=True, array_like=True):
+    """From `at_us` on, the median of the last few live writes from `zone`. It is None if none was measured."""
+
+    at_us: Micros
+    zone: str
+    median_us: Micros | None
+
+
 class LiveOutcome(msgspec.Struct, frozen=True, kw_only=True):
     """What happened live, which an answer to "what if" shows beside its reruns. It does not steer anything.
 
@@ -97,6 +105,7 @@ class LiveOutcome(msgspec.Struct, frozen=True, kw_only=True):
         terms: Each time at which the highest term rose, with that term.
         suspected_at_us: The times at which a node began to suspect another.
         outages, slow_periods: Each is a start and an end. `outages` is None if the run has no record of its clients.
+        write_latencies: In time order. A latency is listed again only when it has changed by a few percent.
     """
 
     older_faults: list[int]
@@ -105,6 +114,14 @@ class LiveOutcome(msgspec.Struct, frozen=True, kw_only=True):
     suspected_at_us: list[Micros]
     outages: list[tuple[Micros, Micros]] | None
     slow_periods: list[tuple[Micros, Micros]]
+    write_latencies: list[WriteLatency] = []
+
+    def find_write_us(self, zone: str, at_us: Micros) -> Micros | None:
+        """Return the median latency of the live writes from `zone` shortly before a time, or None if it is unknown."""
+        for latency in reversed(self.write_latencies):
+            if latency.zone == zone and latency.at_us <= at_us:
+                return latency.median_us
+        return None
 
 
 class StartState(msgspec.Struct, frozen=True, kw_only=True):
@@ -123,7 +140,7 @@ class Reenactment(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         start_us: The time of step 0.
-        opens_at_us: When the chosen fault begins. The dashboard shows the same time for it.
+        opens_at_us: When the chosen fault begins, or else the end of the live run. The dashboard shows the same time.
         steered_until_us: The end of what is known about the live run.
         end_us: When the simulation heals all faults and finishes.
         origins: One for each line of `Setup.script`.

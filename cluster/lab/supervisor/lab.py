@@ -30,7 +30,7 @@ from cluster.lab.supervisor.fleet import Fleet
 from cluster.lab.supervisor.launcher import LabResources, ProcessLauncher
 from cluster.lab.supervisor.nodes import ConnectedNodes
 from cluster.lab.supervisor.opened_event import build_opened_event
-from cluster.lab.supervisor.profiles import profile_of
+from cluster.lab.supervisor.profiles import list_other_settings, profile_of
 from cluster.lab.supervisor.time_control import TimeControl
 from cluster.lab.supervisor.tuning import Tuner
 from cluster.lab.supervisor.workload import Workload
@@ -134,6 +134,7 @@ class Lab:
             previous_commit_index=self._committed.previous.index,
             previous_commit_term=self._committed.previous.term,
             workload_rate=self._spec.workload_rate,
+            settings=list_other_settings(self._spec),
         )
 
     def emit_initial_state(self) -> None:

@@ -5,7 +5,7 @@ import time
 from cluster import __version__
 from cluster.clock.monotonic import now_us
 from cluster.commands.settings import bugs_in
-from cluster.commands.tuning import Tuning
+from cluster.commands.tuning import Tuning, TuningChange
 from cluster.core.policy import Policy
 from cluster.core.types import NodeId
 from cluster.telemetry.events import LabOpened
@@ -22,6 +22,7 @@ def build_opened_event(
     previous_commit_index: int = 0,
     previous_commit_term: int = 0,
     workload_rate: float | None = None,
+    settings: tuple[TuningChange, ...] = (),
 ) -> LabOpened:
     """Build the event.
 
@@ -49,4 +50,5 @@ def build_opened_event(
         previous_commit_term=previous_commit_term,
         tuning=Tuning.from_policy(policy),
         workload_rate=workload_rate,
+        settings=settings,
     )

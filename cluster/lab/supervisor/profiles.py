@@ -3,7 +3,8 @@
 import msgspec
 
 from cluster.commands.settings import check_bug_names, with_bugs
-from cluster.commands.tuning import Tuning, check_interval_fits_timeout, with_tuning
+from cluster.commands.tunable_parameters import find_parameter
+from cluster.commands.tuning import Tuning, TuningChange, check_interval_fits_timeout, separate_bugs, with_tuning
 from cluster.commands.words import did_you_mean
 from cluster.commands.zone_options import check_zones
 from cluster.commands.zones import NO_ZONES, Zones
@@ -65,7 +66,14 @@ def voters_of(spec: LabSpec) -> tuple[NodeId, ...]:
 def policy_of(spec: LabSpec) -> Policy:
     """Return the lab's protocol settings: the profile adjusted for cluster size, plus `--set` and injected bugs."""
     policy = spec.policy or slow_down_for_large_lab(PROFILES[profile_of(spec)], spec.nodes)
-    return with_bugs(with_tuning(policy, spec.tuning), spec.injected_bugs)
+    bugs, tuning = separate_bugs(spec.injected_bugs, spec.tuning)
+    return with_bugs(with_tuning(policy, tuning), bugs)
+
+
+def list_other_settings(spec: LabSpec) -> tuple[TuningChange, ...]:
+    """Return the values of `--set` that are neither injected bugs nor parameters of `tune`."""
+    _, tuning = separate_bugs((), spec.tuning)
+    return tuple((name, value) for name, value in tuning if find_parameter(name) is None)
 
 
 def with_quick_first_election(policy: Policy, position: int, zones: Zones = NO_ZONES) -> Policy:

@@ -105,7 +105,8 @@ class SteeredLink(Link):
 
     def _choose_fate_under_loss(self) -> Micros | _Fate:
         now_us = self._world.now
-        if any(since_us <= now_us <= until_us for since_us, until_us in self._silences):
+        arrives_us = now_us + self._transit_us - self._latency_us
+        if any(since_us <= arrives_us <= until_us for since_us, until_us in self._silences):
             return _Fate.LOST
         # The live node did not time out, so enough must get through.
         is_overdue = now_us - self._last_spared_us > self._timeout_us // 2

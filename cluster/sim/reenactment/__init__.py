@@ -4,7 +4,7 @@ Replaying the commands is not enough, because chance decides who wins an electio
 leader n1, and n3 takes over:
 
 1. `live_run` puts the lab's events on one clock, and `live_commands` finds `pause n1 for 2s` in them.
-   `live_service` finds the outages that its clients had.
+   `live_places` adds changes of distances and nodes' settings, and `live_service` finds what its clients experienced.
 2. `window` chooses the part of the run to simulate, and `start` finds the cluster's state at its beginning.
 3. `election_cues` notes when n3 timed out, and when its votes arrived. `gossip_cues` does the same for gossip.
 4. The simulator runs the commands (`scripting.steered_script`). Its timers (`machines.steered_host`) and its network

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from cluster.core.policy import RaftPolicy
+from cluster.core.policy import Policy, RaftPolicy
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, Micros, NodeId, Role
@@ -32,8 +32,8 @@ class Timeout(NamedTuple):
     term: int
 
 
-def find_election_cues(run: LiveRun, window: Window, policy: RaftPolicy, traced: Sequence[Timeout]) -> ElectionCues:
-    """`traced` are the timeouts in the message trace."""
+def find_election_cues(run: LiveRun, window: Window, shared: Policy, traced: Sequence[Timeout]) -> ElectionCues:
+    """`shared` is the policy of all nodes, and `traced` are the timeouts in the message trace."""
     roles = run.find(RoleReported, window.warm_us, window.known_us)
     votes = run.find(VoteReported, window.warm_us, window.known_us)
     majorities: list[Majority] = []
@@ -52,28 +52,32 @@ def find_election_cues(run: LiveRun, window: Window, policy: RaftPolicy, traced:
             silences[role.node].append((role.at_us - cause.duration_ms * MS + _SILENCE_MARGIN_US, role.at_us))
     for vote in votes:
         if vote.granted and vote.pre:  # a node grants it only if it has not heard from a leader
+            policy = run.places_at(vote.at_us).policy_of(vote.node, shared).raft
             silences[vote.node].append((vote.at_us - policy.election_min_us, vote.at_us))
 
     # The more exact sources come first.
     timeouts += [each for each in traced if window.warm_us < each.at_us <= window.known_us]
-    timeouts += _infer_from_requests(votes, roles)
+    timeouts += _infer_from_requests(run, votes, roles)
     times_by_node: dict[NodeId, list[Micros]] = {}
     for node in dict.fromkeys(each.node for each in timeouts):
-        own = _drop_duplicates([each for each in timeouts if each.node == node], policy)
+        own = [each for each in timeouts if each.node == node]
+        policies = [run.places_at(each.at_us).policy_of(node, shared).raft for each in own]
+        policy = min(policies, key=lambda each: each.election_min_us)
+        own = _drop_duplicates(own, policy)
         own = _add_unheard_terms(own, roles, policy)
         times_by_node[node] = [each.at_us for each in own if not _failed_on_log_length(each, votes, majorities, policy)]
     requests = [VoteRequest(vote.at_us, vote.candidate, vote.node, vote.term, vote.pre) for vote in votes]
     return ElectionCues(times_by_node, requests, majorities, dict(silences))
 
 
-def _infer_from_requests(votes: Sequence[VoteReported], roles: Sequence[RoleReported]) -> list[Timeout]:
+def _infer_from_requests(run: LiveRun, votes: Sequence[VoteReported], roles: Sequence[RoleReported]) -> list[Timeout]:
     announced = {(role.node, role.term) for role in roles if role.role == Role.CANDIDATE.value}
     timeouts = []
     for vote in votes:
         # A paused or distant voter reads a request long after it was sent.
         if not _is_campaigning(vote, roles):
             continue
-        sent_us = vote.at_us - _REQUEST_LATENCY_US
+        sent_us = vote.at_us - _REQUEST_LATENCY_US - run.find_distance_us(vote.candidate, vote.node, vote.at_us)
         if vote.pre:
             timeouts.append(Timeout(sent_us, vote.candidate, 0))
         elif (vote.candidate, vote.term) not in announced:

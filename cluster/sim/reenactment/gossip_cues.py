@@ -62,7 +62,8 @@ class TraceReader:
             message = self._recorded.trace.find_message(sent.number)
             if message is None or not isinstance(sent.message, GossipMessage):
                 continue
-            if message.received is not None and message.received.at_us - turn.at_us >= _DELAY_US_MIN:
+            due_us = turn.at_us + self._find_distance_us(sent.sender, sent.receiver, turn.at_us)
+            if message.received is not None and message.received.at_us - due_us >= _DELAY_US_MIN:
                 arrived_us = self._to_clock(message.received.at_us)
             elif message.lost is not None and message.lost.cause == "loss":
                 arrived_us = None
@@ -71,6 +72,11 @@ class TraceReader:
             kind = type(sent.message).__name__
             delays.append(GossipDelay(self._to_clock(turn.at_us), sent.sender, sent.receiver, kind, arrived_us))
         return delays
+
+    def _find_distance_us(self, sender: NodeId, receiver: NodeId, trace_us: Micros) -> Micros:
+        if not self._run.dialect.zones:
+            return 0  # converting the time of every message is slow
+        return self._run.find_distance_us(sender, receiver, self._to_clock(trace_us))
 
     def _find_histories(self) -> dict[NodeId, list[HeartbeatHistory]]:
         """Return each detector's first full report in the warm-up."""

@@ -25,7 +25,7 @@ _DURATION_TOLERANCE_US_MAX: Final[Micros] = 100 * MS
 _COMPLETION_US_MAX: Final[Micros] = SECOND
 # Something else ended these faults, and will do so again.
 _ENDED_INDIRECTLY: Final = (e.ENDED_BY_CRASH, e.ENDED_BY_FORGET)
-_CopiedCommand = model.Forget | model.Get | model.Put | model.SetSetting | model.Timeout | model.Workload
+_CopiedCommand = model.Forget | model.Get | model.SetSetting | model.Timeout | model.Workload
 
 
 class LiveCommand(msgspec.Struct, frozen=True):
@@ -66,7 +66,7 @@ def _list_faults(run: LiveRun, includes_startup: bool) -> Iterator[LiveCommand]:
             yield from _list_released_nodes(run, earlier, fault)
             continue
         command = parse(fault.text)
-        requested = _parse_requested(fault, command)
+        requested = _parse_requested(run, fault, command)
         if isinstance(command, model.Wipe):
             yield LiveCommand(fault.at_us, command, requested, fault.id, fault.at_us)
         elif isinstance(command, model.Fault):
@@ -106,10 +106,10 @@ def _with_startup(crash: LiveCommand, startup_us: Micros) -> LiveCommand:
     )
 
 
-def _parse_requested(fault: e.FaultBegan, resolved: Command) -> Command:
+def _parse_requested(run: LiveRun, fault: e.FaultBegan, resolved: Command) -> Command:
     if not fault.requested_text:
         return resolved
-    requested = parse(fault.requested_text)
+    requested = parse(fault.requested_text, run.dialect)
     return requested if type(requested) is type(resolved) else resolved
 
 
@@ -127,7 +127,7 @@ def _list_released_nodes(run: LiveRun, before: e.FaultBegan, after: e.FaultBegan
     at_us = run.to_clock(after.changed_us)
     nodes = tuple(node for node in before.targets if node not in after.targets)
     for done in run.find(e.CommandDone, at_us - 1)[:1]:
-        if isinstance(_parse_completed(done), model.Crash | model.Forget):
+        if isinstance(_parse_completed(run, done), model.Crash | model.Forget):
             return
     if isinstance(parse(after.text), model.Crash):
         yield LiveCommand.without_roles(at_us, model.Restart(nodes))
@@ -147,7 +147,7 @@ def _list_completed(run: LiveRun) -> Iterator[LiveCommand]:
     """Yield the commands that have no event of their own."""
     previous_us = -1
     for done in run.find(e.CommandDone):
-        command = _parse_completed(done)
+        command = _parse_completed(run, done)
         since_us = max(previous_us, done.at_us - _COMPLETION_US_MAX)
         if isinstance(command, model.Transfer):
             yield _find_transfer(run, command, since_us, done.at_us)
@@ -156,18 +156,28 @@ def _list_completed(run: LiveRun) -> Iterator[LiveCommand]:
             yield LiveCommand.without_roles(min(map(get_time, (done, *changes))), command)
         elif isinstance(command, model.Reset):
             yield LiveCommand.without_roles(_find_reset_time(run, done), command)
+        elif isinstance(command, model.Put):
+            sent_us = done.at_us - _predict_write_us(run, command, done.at_us)
+            yield LiveCommand.without_roles(max(previous_us, sent_us), command)
         elif isinstance(command, _CopiedCommand):
             yield LiveCommand.without_roles(done.at_us, command)
         previous_us = done.at_us
 
 
-def _parse_completed(done: e.CommandDone) -> Command | None:
+def _parse_completed(run: LiveRun, done: e.CommandDone) -> Command | None:
     if done.result.outcome is not CommandOutcome.DONE:
         return None
     try:
-        return parse(done.text)
+        return parse(done.text, run.dialect)
     except UsageError:
         return None  # the debugger's requests, such as breakpoints, are not lab commands
+
+
+def _predict_write_us(run: LiveRun, put: model.Put, at_us: Micros) -> Micros:
+    zones = run.places_at(at_us).zones
+    if not zones or not run.elections:
+        return 0
+    return zones.predict_write_us(put.zone or zones.zone_of_client(1), run.election_before(at_us).node, run.lab.voters)
 
 
 def _find_transfer(run: LiveRun, requested: model.Transfer, since_us: Micros, done_us: Micros) -> LiveCommand:

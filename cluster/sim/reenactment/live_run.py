@@ -12,9 +12,21 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.check.outages import Service
+from cluster.check.service_reporter import ServiceReporter
+from cluster.commands.dialect import zoned_dialect
+from cluster.commands.places import NO_PLACES, Places
 from cluster.core.errors import UsageError
-from cluster.core.types import Micros, Role
-from cluster.sim.reenactment.live_service import LiveService, collect_reports, measure_history, summarize_report
+from cluster.core.types import Micros, NodeId, Role
+from cluster.sim.reenactment.live_service import (
+    LiveService,
+    collect_reports,
+    find_write_latencies,
+    has_new_latency,
+    measure_history,
+    summarize_report,
+)
+from cluster.sim.reenactment_plan import WriteLatency
+from cluster.sim.workload.clients import find_client_number
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types.traffic import KIND_USER_NODES
 from cluster.telemetry.history.history_line import HistoryLine
@@ -33,6 +45,7 @@ USED_EVENTS: Final = (
     e.NodeAdded,
     e.NodeForgotten,
     e.NodeReady,
+    e.PlacesChanged,
     e.RoleReported,
     e.RumourLearned,
     e.SuspicionChanged,
@@ -47,14 +60,19 @@ class UsedEventFilter:
     """Selects the events that `LiveRun` needs. Call it with every event of a lab, in order."""
 
     def __init__(self) -> None:
-        self._report_summary: object = None
+        self._last_used: e.OpsCounted | None = None
 
     def __call__(self, event: e.Event) -> bool:
         if not isinstance(event, e.OpsCounted):
             return isinstance(event, USED_EVENTS)
-        previous = self._report_summary
-        self._report_summary = summarize_report(event)
-        return self._report_summary != previous
+        previous = self._last_used
+        if previous is None:
+            is_used = event.service is not None
+        else:
+            is_used = summarize_report(event) != summarize_report(previous) or has_new_latency(event, previous)
+        if is_used:
+            self._last_used = event
+        return is_used
 
 
 class LiveRun:
@@ -86,6 +104,8 @@ class LiveRun:
             self._events_by_type.setdefault(type(event), []).append(replace(event, at_us=previous_us))
         self.end_us = max(self.end_us, previous_us)
         self.elections = [event for event in self.find(e.RoleReported) if event.role == Role.LEADER.value]
+        self._places = self.find(e.PlacesChanged)
+        self.dialect = zoned_dialect(self.places_at(0).zones)
 
     def to_clock(self, host_us: Micros) -> Micros:
         position = bisect_right(self._speeds, host_us, lo=1, key=attrgetter("since_us"))
@@ -109,6 +129,29 @@ class LiveRun:
         last = bisect_right(events, until_us, key=get_time)
         return [event for event in events[first:last] if isinstance(event, kind)]
 
+    def places_at(self, at_us: Micros) -> Places:
+        """Return the zones and the nodes' own settings at a time. The first zones also hold before their event."""
+        position = bisect_right(self._places, at_us, key=get_time)
+        if position:
+            return self._places[position - 1].places
+        if self._places and self._places[0].cause == "start":
+            return self._places[0].places
+        return NO_PLACES
+
+    def find_distance_us(self, source: NodeId, target: NodeId, at_us: Micros) -> Micros:
+        return self.places_at(at_us).zones.one_way_us(source, target)
+
+    def list_write_latencies(self, since_us: Micros, until_us: Micros) -> list[WriteLatency]:
+        """Return each zone's latency at the start of a period, and its changes within the period."""
+        latencies: list[WriteLatency] = []
+        for event in self._events:
+            if not isinstance(event, e.OpsCounted) or (at_us := self.to_clock(event.at_us)) > until_us:
+                continue
+            if at_us <= since_us:
+                latencies.clear()
+            latencies += [WriteLatency(at_us, *item) for item in find_write_latencies(event).items()]
+        return latencies
+
     def find_service(self, after_us: Micros = -1, until_us: Micros = FOREVER_US) -> Service | None:
         """Return the parts of the outages and slow periods that lie in a period.
 
@@ -121,10 +164,13 @@ class LiveRun:
         reports = [event for event in self._events if isinstance(event, e.OpsCounted) and event.service]
         if reports:
             return collect_reports(reports, self.to_clock, self.end_us)
-        lines = sorted((line for line in self._events if isinstance(line, HistoryLine)), key=get_time)
+        kinds = (HistoryLine, e.LabOpened, e.MembershipReported, e.PlacesChanged)
+        records = sorted((each for each in self._events if isinstance(each, kinds)), key=get_time)
+        # A live lab with zones has reports, so a history with zones is numbered as in the simulator.
+        reporter = ServiceReporter(find_client_number)
         # A lab that stops kills its clients, whose last requests never complete.
         has_stopped = any(isinstance(event, e.LabClosed) for event in self._events)
-        return measure_history(lines, self.to_clock, 0 if has_stopped else self.end_us)
+        return measure_history(records, self.to_clock, 0 if has_stopped else self.end_us, reporter)
 
     def election_before(self, at_us: Micros) -> e.RoleReported:
         """Return the newest election at or before a time, or else the run's first election."""

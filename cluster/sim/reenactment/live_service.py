@@ -1,19 +1,28 @@
-"""Collects the outages and slow periods of a live run, from its `ServiceReport`s or else from its client history."""
+"""Collects the outages and slow periods of a live run, from its `ServiceReport`s or else from its client history.
+
+The reports also give the latency of each zone's clients.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from cluster.check.availability import IDLE_US
 from cluster.check.outages import Period, Service
 from cluster.check.service_reporter import ServiceReporter
-from cluster.core.types import Micros
+from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.event_types.service_report import Periods
-from cluster.telemetry.events import OpsCounted
+from cluster.telemetry.events import Event, OpsCounted
 from cluster.telemetry.history.history_line import HistoryLine
 
 ToClock = Callable[[Micros], Micros]
+
+# A smaller change of a latency is noise, so a steady lab adds nothing to its milestones.
+_LATENCY_CHANGE_MIN_US: Final[Micros] = 3 * MS
+_LATENCY_CHANGE_MIN_SHARE: Final = 0.03
+# However noisy the latencies are, the milestones of a day then fit into their file.
+_LATENCY_INTERVAL_MIN_US: Final[Micros] = 2 * SECOND
 
 
 class LiveService(NamedTuple):
@@ -52,6 +61,27 @@ def summarize_report(event: OpsCounted) -> object:
     return (_is_busy(event), report.outage_count, outage_us, report.slow_us, report.likely_outages)
 
 
+def find_write_latencies(event: OpsCounted) -> dict[str, Micros | None]:
+    """Return the median latency of the last few writes from each zone that has clients."""
+    return {} if event.service is None else {zone.zone: zone.write_us for zone in event.service.zones}
+
+
+def has_new_latency(event: OpsCounted, previous: OpsCounted) -> bool:
+    """Return whether a zone's write latency has changed enough since `previous` for `event` to be kept."""
+    if event.at_us - previous.at_us < _LATENCY_INTERVAL_MIN_US:
+        return False
+    before = find_write_latencies(previous)
+    for zone, new_us in find_write_latencies(event).items():
+        old_us = before.get(zone)
+        if new_us is None or old_us is None:
+            is_changed = new_us != old_us
+        else:
+            is_changed = abs(new_us - old_us) > max(_LATENCY_CHANGE_MIN_US, _LATENCY_CHANGE_MIN_SHARE * old_us)
+        if is_changed:
+            return True
+    return False
+
+
 def collect_reports(events: Sequence[OpsCounted], to_clock: ToClock, end_us: Micros) -> LiveService:
     """Join the periods of the reports. The run lasted until `end_us`."""
     outages: list[Period] = []
@@ -78,11 +108,15 @@ def collect_reports(events: Sequence[OpsCounted], to_clock: ToClock, end_us: Mic
     return LiveService(sorted(outages), slow_periods, busy, is_down)
 
 
-def measure_history(lines: Iterable[HistoryLine], to_clock: ToClock, end_us: Micros) -> LiveService:
-    """Measure a history in time order. Requests that are still pending have waited until `end_us`."""
-    reporter = ServiceReporter()
+def measure_history(
+    records: Iterable[HistoryLine | Event], to_clock: ToClock, end_us: Micros, reporter: ServiceReporter
+) -> LiveService:
+    """Feed a history and its events, in time order, to a new `reporter`. Pending requests wait until `end_us`."""
     busy: list[Period] = []
-    for line in lines:
+    for line in records:
+        if not isinstance(line, HistoryLine):
+            reporter.zones.handle_event(line)
+            continue
         at_us = to_clock(line.at_us)
         reporter.feed(replace(line, at_us=at_us))
         if busy and at_us - busy[-1].end_us < IDLE_US:

@@ -10,11 +10,16 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from cluster.commands import Command, display_command, model
+from cluster.commands.places import NO_PLACES
 from cluster.commands.script import without_comment
+from cluster.commands.settings import display_setting
 from cluster.commands.targets import Targets
+from cluster.commands.zone_options import format_zones
+from cluster.commands.zones import Zones
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, NodeId, is_node_id
 from cluster.sim.reenactment.live_commands import LiveCommand, list_commands
+from cluster.sim.reenactment.live_places import add_places_commands
 from cluster.sim.reenactment.live_run import LiveRun
 from cluster.sim.reenactment.start import DEFAULT_RATE, find_profile_policy, list_tuning_changes
 from cluster.telemetry.events import Event, LabOpened
@@ -27,10 +32,11 @@ _NodeFault = model.Crash | model.Disk | model.Drift | model.Isolate | model.Paus
 def format_script(events: Sequence[Event], file_name: str = "FILE") -> str:
     """Return the script of a run, from the events that `LiveRun` takes. Raise `UsageError` if it has no command."""
     run = LiveRun(events)
-    options = _list_options(run.lab)
+    options = _list_options(run.lab, run.dialect.zones)
     if not run.elections:
         raise UsageError("the cluster has not elected a leader, and a script's times count from that moment")
     commands = [each for each in list_commands(run, includes_startup=False) if not _is_automatic(each.command)]
+    commands = add_places_commands(run, commands)
     if not commands:
         raise UsageError("this run has no command to save")
     lines = [
@@ -52,7 +58,9 @@ def format_script(events: Sequence[Event], file_name: str = "FILE") -> str:
 
 
 def _has_clear_roles(run: LiveRun, commands: Sequence[LiveCommand], fault: LiveCommand) -> bool:
-    """Return whether roles can replace the names in a fault: every node is a voter, and no command overlaps it."""
+    """Return whether roles can replace the names in a fault: the nodes are alike, and no command overlaps it."""
+    if run.places_at(fault.at_us) != NO_PLACES:
+        return False
     if not fault.fault_id or len(run.lab.voters) < len(run.lab.nodes):
         return False
     for other in commands:
@@ -87,11 +95,13 @@ def _is_automatic(command: Command) -> bool:
     return isinstance(command, model.Rumour) and command.text == STARTUP_RUMOUR
 
 
-def _list_options(lab: LabOpened) -> list[str]:
+def _list_options(lab: LabOpened, zones: Zones) -> list[str]:
     options = ["--nodes", str(len(lab.nodes)), "--seed", str(lab.seed)]
     if len(lab.voters) != min(len(lab.nodes), 5):
         options += ["--voters", str(len(lab.voters))]
-    if lab.profile != "demo":
+    if zones:
+        options += ["--zones", format_zones(zones)]
+    if lab.profile != zones.default_profile:
         options += ["--profile", lab.profile]
     if lab.workload_rate not in (None, DEFAULT_RATE):
         options += ["--rate", f"{lab.workload_rate:g}"]
@@ -99,4 +109,6 @@ def _list_options(lab: LabOpened) -> list[str]:
         options += ["--break", bug]
     for name, value in list_tuning_changes(find_profile_policy(lab), lab.tuning):
         options += ["--set", f"{name}={value}"]
+    for name, value in lab.settings:
+        options += ["--set", f"{display_setting(name)}={value}"]
     return options

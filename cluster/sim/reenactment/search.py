@@ -17,18 +17,35 @@ from cluster.sim.reenactment.election_cues import Timeout, find_election_cues
 from cluster.sim.reenactment.fidelity import Trial, describe_fidelity
 from cluster.sim.reenactment.gossip_cues import TraceReader
 from cluster.sim.reenactment.live_commands import LiveCommand, list_commands
+from cluster.sim.reenactment.live_places import add_places_commands
 from cluster.sim.reenactment.live_run import LiveRun
 from cluster.sim.reenactment.start import find_policy, find_start_state, list_window_commands
-from cluster.sim.reenactment.window import Window, estimate_quick_duration_us, list_active_faults, list_windows
+from cluster.sim.reenactment.window import (
+    Subject,
+    Window,
+    estimate_quick_duration_us,
+    find_recent_subject,
+    list_active_faults,
+    list_windows,
+)
 from cluster.sim.reenactment_plan import GossipCues, LineOrigin, LiveOutcome, Reenactment
 from cluster.sim.setup import Setup, check_setup
-from cluster.sim.workload.lab_clients import LAB_CLIENT_COUNT
-from cluster.telemetry.events import Event, FaultBegan, LabOpened, RoleReported, RumourLearned, SuspicionChanged
+from cluster.sim.workload.lab_clients import count_lab_clients
+from cluster.telemetry.events import (
+    Event,
+    FaultBegan,
+    LabOpened,
+    PlacesChanged,
+    RoleReported,
+    RumourLearned,
+    SuspicionChanged,
+)
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 
 # Gossip's cost grows with the square of the nodes. Above this, opening takes tens of seconds.
 NODES_MAX: Final = 20
+PRESENT: Final = -1  # in place of a fault's number: the last seconds of the run
 _SEEDS: Final = 8  # a run that matches at all nearly always does so within a few seeds
 # A difference before the fault is often a stalled machine, which no seed repeats. A later start avoids it.
 _SEEDS_BEFORE_LATER_START: Final = 2
@@ -59,36 +76,45 @@ def reenact(
 
     Args:
         events: The lab's events, as `LiveRun` takes them.
-        fault_id: The fault's number, or 0 for the latest fault. In a run without faults, 0 is the latest rumor.
+        fault_id: The fault's number, `PRESENT`, or 0 for the latest fault. In a run without faults, 0 is the latest
+            rumor, or else `PRESENT` if the lab has zones or settings of single nodes.
         load_trace: Returns the messages between two host times, or None if they were not traced.
     """
     lab = events[0]
     assert isinstance(lab, LabOpened), "every lab begins with this event"
     check_can_reenact(lab)
     began = _choose_fault(events, fault_id)
-    run = LiveRun(events, began.at_us)
+    run = LiveRun(events, (began or events[-1]).at_us)
     if not run.elections:
         raise UsageError("the cluster has not elected a leader, so there is nothing to re-enact")
     if run.end_us > LINE_TIME_MAX_US:
         raise UsageError("this lab has run for more than a day, which is the limit of a script")
-    commands = list_commands(run, includes_startup=True)
-    if isinstance(began, FaultBegan):
+    commands = add_places_commands(run, list_commands(run, includes_startup=True))
+    if began is None:
+        subject = find_recent_subject(run, commands)
+    elif isinstance(began, FaultBegan):
         fault = next(each for each in commands if each.fault_id == began.id)
+        subject = Subject(f"fault #{fault.fault_id}", fault.at_us, fault.until_us, fault.at_us)
     else:
         rumor = [each for each in commands if isinstance(each.command, model.Rumour)][-1]
-        fault = replace(rumor, until_us=rumor.at_us)
+        subject = Subject("the rumor", rumor.at_us, rumor.at_us, rumor.at_us)
 
-    trials = _run_trials(run, commands, fault, load_trace, on_progress)
+    trials = _run_trials(run, commands, subject, load_trace, on_progress)
     best = max(trials, key=lambda trial: trial.matches_until_us)
     fidelity = describe_fidelity(run, commands, best)
     return replace(best.setup, reenactment=replace(best.plan, is_faithful=best.difference is None, fidelity=fidelity))
 
 
-def _choose_fault(events: Sequence[Event | HistoryLine], fault_id: int) -> FaultBegan | RumourLearned:
+def _choose_fault(events: Sequence[Event | HistoryLine], fault_id: int) -> FaultBegan | RumourLearned | None:
+    """Return the event that begins the subject of the re-enactment, or None for the present."""
+    if fault_id == PRESENT:
+        return None
     faults = {event.id: event for event in events if isinstance(event, FaultBegan) and event.kind != "every"}
     rumors = [event for event in events if isinstance(event, RumourLearned) and event.node == event.origin]
     if rumors and rumors[-1].text != STARTUP_RUMOUR and not (faults or fault_id):
         return rumors[-1]
+    if not (faults or fault_id) and any(isinstance(event, PlacesChanged) for event in events):
+        return None
     if not faults:
         raise UsageError("this run has no fault to ask about")
     if fault_id and fault_id not in faults:
@@ -99,7 +125,7 @@ def _choose_fault(events: Sequence[Event | HistoryLine], fault_id: int) -> Fault
 def _run_trials(
     run: LiveRun,
     commands: Sequence[LiveCommand],
-    fault: LiveCommand,
+    fault: Subject,
     load_trace: LoadTrace | None,
     on_progress: Callable[[str], None],
 ) -> Iterator[Trial]:
@@ -150,12 +176,13 @@ def _with_seed(setup: Setup, seed: int) -> Setup:
 
 
 def _build_setup(
-    run: LiveRun, commands: Sequence[LiveCommand], fault: LiveCommand, window: Window, load_trace: LoadTrace | None
+    run: LiveRun, commands: Sequence[LiveCommand], fault: Subject, window: Window, load_trace: LoadTrace | None
 ) -> Setup:
     start = find_start_state(run, commands, window)
     # Reading a trace is slower than simulating, so gossip is left to chance long after the fault has begun.
     traced_us = min(window.known_us, fault.at_us + estimate_quick_duration_us(start.policy, len(start.nodes)) // 2)
     gossip, timeouts = _read_trace(run, window._replace(known_us=traced_us), load_trace)
+    zones = run.places_at(window.warm_us).zones
     lines = list_window_commands(run, commands, window, start.policy)
     origins = [
         LineOrigin(line.requested.canonical(), run.election_before(line.at_us).node, line.fault_id, line.startup_us)
@@ -163,14 +190,14 @@ def _build_setup(
     ]
     plan = Reenactment(
         start_us=window.start_us,
-        opens_at_us=fault.at_us,
+        opens_at_us=min(fault.opens_at_us, window.end_us),
         steered_until_us=window.known_us,
         end_us=window.end_us,
         has_lab_clients=True,
         live=_find_live_outcome(run, commands, window),
         start=start,
         origins=tuple(origins),
-        elections=find_election_cues(run, window, start.policy.raft, timeouts),
+        elections=find_election_cues(run, window, start.policy, timeouts),
         gossip=gossip,
     )
     setup = Setup(
@@ -180,11 +207,12 @@ def _build_setup(
         fault_kinds=(),
         schedule=(),
         injected_bugs=bugs_in(start.policy),
-        clients=LAB_CLIENT_COUNT,
+        clients=count_lab_clients(zones),
         uniform_environment=True,
         script=tuple(map(_format_line, lines)),
         keep_going=True,
         reenactment=plan,
+        zones=zones,
     )
     check_setup(setup)
     return setup
@@ -201,6 +229,7 @@ def _find_live_outcome(run: LiveRun, commands: Sequence[LiveCommand], window: Wi
         suspected_at_us=[each.at_us for each in suspicions if each.is_suspected],
         outages=None if service is None else _list_outages(service, window.known_us),
         slow_periods=[] if service is None else list(service.slow_periods),
+        write_latencies=run.list_write_latencies(window.warm_us, window.known_us),
     )
 
 

@@ -14,7 +14,7 @@ from cluster.core.raft.membership import Membership
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.sim.reenactment.live_commands import LiveCommand, with_duration
 from cluster.sim.reenactment.live_run import LiveRun, get_time
-from cluster.sim.reenactment.window import Window, list_active_faults
+from cluster.sim.reenactment.window import Window, list_active_faults, predict_election_us
 from cluster.sim.reenactment_plan import StartState
 from cluster.telemetry import events as e
 from cluster.telemetry.profiles import PROFILES, slow_down_for_large_lab
@@ -47,7 +47,7 @@ def list_tuning_changes(policy: Policy, tuning: Tuning | None) -> list[TuningCha
 
 def find_policy(run: LiveRun, commands: Sequence[LiveCommand], at_us: Micros) -> Policy:
     """Return the settings with which the nodes ran at a time."""
-    policy = with_bugs(find_profile_policy(run.lab), run.lab.injected_bugs)
+    policy = with_bugs(with_tuning(find_profile_policy(run.lab), run.lab.settings), run.lab.injected_bugs)
     if policy.raft.election_min_us != run.lab.election_min_us:
         raise UsageError("this lab has its own election timeouts, so it cannot be re-enacted")
     for each in commands:
@@ -112,11 +112,16 @@ def list_window_commands(
         earlier.append(model.Workload(rate))
     lasting = [each for each in commands if isinstance(each.command, model.Workload | model.SetSetting)]
     earlier += [each.command for each in lasting if each.at_us <= window.warm_us]
+    present = _list_present_nodes(run, window.warm_us)
+    for own in run.places_at(window.warm_us).settings:
+        if own.node in present:
+            earlier.append(model.SetAtNodes((own.node,), own.setting, own.value))
     chosen = [LiveCommand.without_roles(window.start_us, command) for command in earlier]
 
     if learners := _find_membership(run, commands, window.warm_us).learners:
         chosen.append(LiveCommand.without_roles(window.start_us, model.Add(learners, learner=True)))
-    again_us = min(window.warm_us, window.start_us + _HEALTHY_ROUNDS * policy.gossip.interval_us)
+    elected_us = window.start_us + predict_election_us(run, window.warm_us)
+    again_us = min(window.warm_us, elected_us + _HEALTHY_ROUNDS * policy.gossip.interval_us)
     for fault in list_active_faults(commands, window.warm_us):
         command = with_duration(_find_remaining_fault(run, fault, window.warm_us), fault.until_us - again_us)
         chosen.append(replace(fault, at_us=again_us, command=command, requested=command))

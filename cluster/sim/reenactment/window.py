@@ -27,6 +27,16 @@ _WARM_UP_ROUNDS: Final = 15
 _FIRST_ELECTION_US: Final[Micros] = 3 * MS  # two round trips and two disk writes in the simulator
 # After a fault, a cluster needs a few election timeouts to settle.
 _SETTLING_TIMEOUTS: Final = 10
+_RECENT_US: Final[Micros] = 5 * SECOND  # each of three zones makes about 35 writes in this time
+
+
+class Subject(NamedTuple):
+    """The fault, the rumor or the period that a re-enactment is about. The debugger opens at `opens_at_us`."""
+
+    name: str
+    at_us: Micros
+    until_us: Micros
+    opens_at_us: Micros
 
 
 class Window(NamedTuple):
@@ -46,9 +56,25 @@ def estimate_quick_duration_us(policy: Policy, nodes: int) -> Micros:
     return _QUICK_STEPS * SECOND // steps_per_second
 
 
-def list_windows(run: LiveRun, commands: Sequence[LiveCommand], fault: LiveCommand, policy: Policy) -> list[Window]:
+def predict_election_us(run: LiveRun, at_us: Micros) -> Micros:
+    """Return the time that distance adds to the pre-vote and the vote that elect the leader of a moment."""
+    leader = run.election_before(at_us).node
+    return 2 * run.places_at(at_us).zones.predict_commit_us(leader, run.lab.voters)
+
+
+def find_recent_subject(run: LiveRun, commands: Sequence[LiveCommand]) -> Subject:
+    """Return the last seconds of a run, or as many as the cluster has had a leader for."""
+    born_us = max((each.at_us for each in commands if isinstance(each.command, model.Reset)), default=-1)
+    elected_us = min((each.at_us for each in run.elections if each.at_us > born_us), default=None)
+    if elected_us is None:
+        raise UsageError("the cluster has not elected a leader since its reset, so there is nothing to re-enact")
+    at_us = max(run.end_us - _RECENT_US, elected_us + 1)
+    return Subject("the end of the run", at_us, at_us, max(at_us, run.end_us))
+
+
+def list_windows(run: LiveRun, commands: Sequence[LiveCommand], fault: Subject, policy: Policy) -> list[Window]:
     """List the windows around a fault, best first. Raise `UsageError` if there is none."""
-    subject = f"fault #{fault.fault_id}" if fault.fault_id else "the rumor"
+    subject = fault.name
     resets_us = [each.at_us for each in commands if isinstance(each.command, model.Reset)]
     born_us = max((at_us for at_us in resets_us if at_us < fault.at_us), default=-1)
     died_us = min((at_us for at_us in resets_us if at_us > fault.at_us), default=run.end_us)
@@ -67,13 +93,16 @@ def list_windows(run: LiveRun, commands: Sequence[LiveCommand], fault: LiveComma
         end_us = min(end_us, start_us + longest_us)
         return Window(start_us, warm_us, min(died_us, end_us), end_us, is_late)
 
-    windows = [build(max(0, elections_us[0] - _FIRST_ELECTION_US), elections_us[0], is_late=False)]
+    campaign_us = elections_us[0] - _FIRST_ELECTION_US - predict_election_us(run, elections_us[0])
+    windows = [build(max(0, campaign_us), elections_us[0], is_late=False)]
     warm_up_us = _WARM_UP_ROUNDS * policy.gossip.interval_us
     calm_us = _list_calm_moments(run, commands, elections_us, fault.at_us, warm_up_us)
     healthy_us = [at_us for at_us in calm_us if not list_active_faults(commands, at_us)]
     # A start under a fault is the last resort, because it cannot reproduce what that fault has already done.
     late_us = dict.fromkeys(healthy_us[-1:] + calm_us[-1:])
-    windows += [build(warm_us - warm_up_us, warm_us, is_late=True) for warm_us in late_us]
+    for warm_us in late_us:
+        start_us = warm_us - warm_up_us - predict_election_us(run, warm_us)
+        windows.append(build(max(0, start_us), warm_us, is_late=True))
 
     quick = [window for window in windows if fault.at_us - window.start_us <= quick_us]
     if quick:
@@ -94,7 +123,7 @@ def _list_calm_moments(
     run: LiveRun, commands: Sequence[LiveCommand], elections_us: Sequence[Micros], until_us: Micros, length_us: Micros
 ) -> list[Micros]:
     """Return the end of each period of `length_us` or more in which no fault, leader or member changed."""
-    changes_us = [*elections_us, *(each.at_us for each in run.find(e.MembershipReported))]
+    changes_us = [*elections_us, until_us, *(each.at_us for each in run.find(e.MembershipReported))]
     for each in commands:
         if not isinstance(each.command, model.Put | model.Get):
             changes_us += [each.at_us, each.until_us]

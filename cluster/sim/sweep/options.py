@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from cluster.commands.normalization import match_name
 from cluster.commands.script import ScriptLine
 from cluster.commands.settings import bug_settings
-from cluster.commands.tuning import TuningChange
+from cluster.commands.tuning import TuningChange, separate_bugs
 from cluster.commands.zone_options import read_zones
 from cluster.sim.scripting.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
@@ -53,12 +53,13 @@ def build_template(
     """
     default_faults = "all" if script is None else "none"
     default_steps = STEPS_DEFAULT if script is None else 1
+    injected_bugs, tuning = separate_bugs((match_name(name, bug_settings()) or name for name in bugs), tuning)
     setup = Setup(
         seed=0,
         nodes=_DEFAULT_NODE_COUNT if nodes is None else nodes,
         steps=default_steps if steps is None else steps,
         fault_kinds=parse_fault_kinds(faults or default_faults),
-        injected_bugs=tuple(match_name(name, bug_settings()) or name for name in bugs),
+        injected_bugs=injected_bugs,
         uniform_environment=calm,
         tuning=tuning,
         gossip_checks=gossip_checks,

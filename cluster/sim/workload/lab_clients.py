@@ -6,6 +6,7 @@ clients take turns at a fixed rate, wait a second for a response, and follow a r
 
 from typing import TYPE_CHECKING, Final
 
+from cluster.commands.zones import Zones
 from cluster.core.kv.ops import Operation, Reply
 from cluster.core.policy import ClientPolicy
 from cluster.core.raft.wire_text import NOT_LEADER
@@ -18,11 +19,16 @@ if TYPE_CHECKING:
 
 # The values of a live lab. They are repeated here, because a saved run must replay even if those change.
 LAB_CLIENT_COUNT: Final = 4
+ZONED_CLIENT_COUNT: Final = 18
 LAB_RATE: Final = 40  # operations per second, of all clients together
 REQUEST_TIMEOUT_US: Final[Micros] = SECOND
 READ_PERCENT: Final = 45
 REDIRECTS_MAX: Final = 3
 CATCH_UP_OPERATIONS: Final = 2
+
+
+def count_lab_clients(zones: Zones) -> int:
+    return ZONED_CLIENT_COUNT if zones else LAB_CLIENT_COUNT
 
 
 class LabClient(Client):
@@ -33,7 +39,8 @@ class LabClient(Client):
         self._timeout_us = REQUEST_TIMEOUT_US
         self._read_percent = READ_PERCENT
         self._switches_nodes = False
-        self._interval_us = LAB_CLIENT_COUNT * SECOND // LAB_RATE
+        self._client_count = count_lab_clients(world.zones)
+        self._interval_us = self._client_count * SECOND // LAB_RATE
         self._due_us: Micros = 0  # of the current operation
         self._offset_us: Micros = 0  # the same for all clients; it decides how short an outage looks
         self._redirects = 0
@@ -55,7 +62,7 @@ class LabClient(Client):
     def restart_pacing(self) -> None:
         """Send the next operation at this client's turn within the interval."""
         self._workload_version = (self._workload_version or 0) + 1
-        turn_us = self._offset_us + self.number * self._interval_us // LAB_CLIENT_COUNT
+        turn_us = self._offset_us + self.number * self._interval_us // self._client_count
         wait_us = (turn_us - self._world.now) % self._interval_us
         self._due_us = self._world.now + wait_us
         if self._operation is None:
@@ -92,7 +99,7 @@ class LabClient(Client):
 
 def add_lab_clients(world: World) -> None:
     """Start the clients of a live lab beside the run's own."""
-    for _ in range(LAB_CLIENT_COUNT):
+    for _ in range(count_lab_clients(world.zones)):
         client = LabClient(world, len(world.clients) + 1)
         world.clients.append(client)
         client.restart_pacing()

@@ -54,6 +54,7 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     servers: tuple[ServerInfo, ...] = ()  # one per node if the nodes are real servers, such as etcd
     checks: tuple[str, ...] = ()  # the names of the server file's own checks
     workload_rate: float | None = None  # of the built-in cluster at its start; None in a recording before 0.10
+    settings: tuple[TuningChange, ...] = ()  # the values of `--set` that are in neither `tuning` nor `injected_bugs`
 
 
 class NodeAdded(msgspec.Struct, frozen=True, array_like=True, tag="enlist"):

@@ -4,6 +4,7 @@ from functools import cache
 
 from msgspec.structs import replace
 
+from cluster.commands.zone_options import parse_zones
 from cluster.sim.run import run
 from cluster.sim.scripting.script_parsing import compile_script
 from cluster.sim.setup import Setup
@@ -18,7 +19,7 @@ def list_events(setup):
 
 
 @cache
-def play(script, seed=100, nodes=3, bugs=()):
+def play(script, seed=100, nodes=3, bugs=(), zones=""):
     """Return the events of a script, whose lines are separated by semicolons."""
     setup = Setup(
         seed=seed,
@@ -29,10 +30,11 @@ def play(script, seed=100, nodes=3, bugs=()):
         tuning=(("detector", "akka"),),
         injected_bugs=bugs,
         keep_going=True,
+        zones=parse_zones(zones),
     )
-    lines = compile_script("at 0 workload 40\n" + script.replace(";", "\n"), "script", setup.members)
+    lines = compile_script("at 0 workload 40\n" + script.replace(";", "\n"), "script", setup.members, setup.zones)
     lab, *events = list_events(replace(setup, script=lines))
-    return (replace(lab, profile="demo"), *events)
+    return (replace(lab, profile=setup.zones.default_profile), *events)
 
 
 def is_election(event):
