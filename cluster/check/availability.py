@@ -18,7 +18,7 @@ from collections.abc import Callable
 import msgspec
 
 from cluster.core.types import MS, Micros
-from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 
 # The shortest gap that counts as an outage. It is ten times as long as a healthy operation, but shorter than the
 # fastest election. It equals two heartbeat intervals in the "demo" timing profile.
@@ -97,8 +97,9 @@ class GapMeter:
                 self._gap_begin_us = due_us
             return
         self._waiting_processes.discard(line.process)
-        self._due_us.pop(line.process, None)
-        if line.kind == "ok":
+        is_distant = self._due_us.pop(line.process, None) is not None
+        # Distance bunches the responses, so one compare-and-set that found another value could leave a gap.
+        if line.kind == "ok" or (is_distant and line.error == NOT_SWAPPED):
             if self._gap_begin_us is not None:
                 self._add_gap(Outage(self._gap_begin_us, line.at_us))
             self._gap_begin_us = line.at_us if self._waiting_processes else None

@@ -20,6 +20,7 @@ from cluster.reports.skips import RunWarning, Skips, list_file_warnings
 from cluster.reports.stalls import StallReport, StallSummary
 from cluster.reports.tuning_report import TuningReport
 from cluster.reports.unchecked import find_unchecked, list_unjudged_silences
+from cluster.reports.zone_report import ZoneReport
 from cluster.scripts.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.scripts.results import NO_RESPONSE, ScriptTracker, list_line_notes, repetition_client_name
 from cluster.telemetry import events as e
@@ -96,6 +97,7 @@ class Reporter:
         self.suspicions = CappedList[ReportEntry | ServerSuspicion](SUSPICIONS_REPORTED_MAX)
         self.suspicions_by_cause = Counter({each.value: 0 for each in SuspicionCause if each != SuspicionCause.DISK})
         self.tunings = TuningReport()
+        self.zones = ZoneReport()
         self.violations = CappedList[e.CheckStatusChanged](VIOLATIONS_REPORTED_MAX)
         self.exits = CappedList[e.UnexpectedExit](EXITS_MAX)
         self._rejected = CappedList[ReportEntry](REJECTED_COMMANDS_REPORTED_MAX)
@@ -115,6 +117,7 @@ class Reporter:
 
     def _load_initial_view(self, initial: ClusterView) -> None:
         """Record the state from before the first event was fed: nodes may already be up, and a leader elected."""
+        self.zones.update(initial)
         self._initial_nodes = initial.lab.nodes if initial.lab else ()
         self._ready |= {name: node.since_us for name, node in initial.nodes.items() if node.process == "up"}
         self.leaders += [e.RoleReported(x.node, x.began_us, "leader", x.term, x.node, "") for x in initial.leader_terms]
@@ -137,6 +140,7 @@ class Reporter:
             self.view = fold(self.view, event)
             self._record_event(event)
             self._skips.feed(event)
+            self.zones.update(self.view)
             for line in event.lines if isinstance(event, StderrLogged) else ():
                 self.dead_threads.feed(line.at_us, line.node, line.text)
             if not (isinstance(event, e.ProcessDelayed) and self._is_injected_pause(event)):
@@ -420,6 +424,7 @@ class Reporter:
             "unavailable_ms": self.longest_gap_ms,
             "unavailable_total_ms": self.unavailable_ms,
             **self._service_fields(),
+            "zones": msgspec.to_builtins(self.zones.list_entries()),
             "telemetry_lost": view.lost,
             "warnings": msgspec.to_builtins(self.list_warnings()),
             "closed": view.closed or None,
@@ -504,7 +509,7 @@ class LabReport(Report, kw_only=True):
             verdict=verdict,
             unchecked=find_unchecked(reporter.view),
             script=script,
-            notes=stalls.notes + list_line_notes(script) + list_unjudged_silences(reporter.view),
+            notes=reporter.zones.notes + stalls.notes + list_line_notes(script) + list_unjudged_silences(reporter.view),
             warnings=reporter.list_warnings(),
             reporter=reporter,
             stalls=stalls,

@@ -40,6 +40,17 @@ def test_failures_and_timeouts_count_as_unavailable() -> None:
         assert measure_availability(lines(text + "1200 1 ok")).unavailable_ms == 1_200
 
 
+def test_gap_starts_when_distance_allows_the_first_response() -> None:
+    def measure_ms(text: str) -> int:
+        meter = GapMeter(predict_distance_us=lambda line: line.process * 200 * MS)
+        for line in lines(text):
+            meter.feed(line)
+        return meter.snapshot().unavailable_ms
+
+    assert measure_ms("0 2 invoke\n10 1 invoke\n215 1 ok\n405 2 ok") == 0
+    assert measure_ms("0 2 invoke\n10 1 invoke\n900 1 ok\n905 2 ok") == 690
+
+
 def test_stopped_workload_is_not_an_outage() -> None:
     measured = measure_availability(lines("0 1 invoke\n600 1 fail\n60000 1 invoke\n60010 1 ok"))
     assert measured.outages == (Outage(0, 600 * MS),)

@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from cluster.commands import display_command
+from cluster.commands.quantities import format_exact_duration
+from cluster.commands.settings import display_setting
 from cluster.core.types import SECOND, Micros
 from cluster.reports.capped_list import CappedList
 from cluster.reports.report import FaultRecord, LabReport, OperationCounts, Reporter
@@ -107,6 +109,7 @@ def _build_rows(report: LabReport) -> list[Row]:
     reporter = report.reporter
     return [
         ("ready", f"{_format_ms(reporter.ready_ms)}, first leader {_format_ms(reporter.leader_ms)}"),
+        *_zone_rows(reporter),
         ("leaders", ", ".join(f"{each.node} (term {each.term})" for each in reporter.leaders) or "none"),
         *([("times", _TIME_ORIGIN_NOTE)] if report.script else []),
         *fault_rows(reporter),
@@ -116,6 +119,7 @@ def _build_rows(report: LabReport) -> list[Row]:
         *other_command_rows(reporter),
         *_truncation_rows(reporter.other_commands, "commands from outside the script"),
         ("operations", format_operations(reporter.operations)),
+        *_latency_rows(reporter),
         ("outages", describe_outages(reporter.service)),
         ("suspicions", describe_cause_counts(reporter.suspicions_by_cause) or "none"),
         *_tuning_rows(report),
@@ -129,6 +133,24 @@ def _build_rows(report: LabReport) -> list[Row]:
         ("shutdown", _describe_shutdown(report)),
         _verdict_row(report),
     ]
+
+
+def _zone_rows(reporter: Reporter) -> list[Row]:
+    zones = reporter.zones.zones
+    if not zones:
+        return []
+    members = "; ".join(f"{zone.name} {','.join(zone.nodes)}" for zone in zones.zones)
+    trips = [f"{trip.first}–{trip.second} {format_exact_duration(trip.duration_us)}" for trip in zones.round_trips]
+    return [("zones", members), ("rtt", ", ".join(trips))]
+
+
+def _latency_rows(reporter: Reporter) -> list[Row]:
+    rows = []
+    for zone in reporter.zones.list_entries():
+        if zone.write_median_ms is not None or zone.read_median_ms is not None:
+            medians = f"median write {_format_ms(zone.write_median_ms)}, read {_format_ms(zone.read_median_ms)}"
+            rows.append(("latency", f"from {zone.name}: {medians}"))
+    return rows
 
 
 def _verdict_row(report: LabReport) -> Row:
@@ -178,7 +200,8 @@ def _tuning_rows(report: LabReport) -> list[Row]:
     rows: list[Row] = []
     for number, period in enumerate(periods, 1):
         changes = report.tuning if period.cause == "start" else period.changes
-        values = ", ".join(f"{field} {value}" for field, value in changes.items()) or "profile defaults"
+        settings = [f"{display_setting(field)} {value}" for field, value in changes.items()]
+        values = ", ".join(settings) or "profile defaults"
         cause = f" ({period.cause})" if period.cause in ("undo", "reset") else ""
         rows += [
             (

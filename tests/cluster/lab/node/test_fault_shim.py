@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+from cluster.commands.zone_options import parse_zones
 from cluster.core.types import MS, SECOND
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.lab.node import fault_shim
@@ -83,6 +84,37 @@ def test_healing_releases_messages_immediately_in_order() -> None:
     edge.plan(now_us=5 * MS)
     edge.shim.release(5 * MS)
     assert edge.arrived == sent
+
+
+def test_distance_delays_only_other_zones_and_is_no_effect_of_a_fault() -> None:
+    edge = Edge()
+    edge.shim.on_effect = lambda *link: pytest.fail(f"an effect on {link}")
+    edge.shim.set_zones(parse_zones("us=n1,n3 eu=n2 rtt=80ms"))
+    edge.send(b"far")
+    edge.send(b"near", to="n3")
+    assert edge.shim.affects_outgoing
+    assert (edge.arrived, edge.shim.due_us()) == ([b"near"], 40 * MS)
+
+
+def test_healing_leaves_the_distance() -> None:
+    edge = Edge(LinkFault("n1", "n2", delay_us=SECOND))
+    edge.shim.set_zones(parse_zones("us=n1 eu=n2 rtt=80ms"))
+    edge.send(b"a")
+    assert edge.shim.due_us() == SECOND + 40 * MS
+    edge.plan(now_us=5 * MS)
+    assert edge.shim.due_us() == 40 * MS
+
+
+def test_shorter_round_trip_does_not_reorder_a_link() -> None:
+    edge = Edge()
+    edge.shim.set_zones(parse_zones("us=n1 eu=n2 rtt=80ms"))
+    edge.send(b"a")
+    edge.shim.set_zones(parse_zones("us=n1 eu=n2 rtt=0ms"))
+    edge.send(b"b", now_us=MS)
+    edge.shim.release(40 * MS - 1)
+    assert edge.arrived == []
+    edge.shim.release(40 * MS)
+    assert edge.arrived == [b"a", b"b"]
 
 
 def test_loss_and_duplication_match_their_probabilities() -> None:

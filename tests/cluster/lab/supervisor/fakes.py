@@ -85,8 +85,8 @@ class FakeProcessOwner(ProcessOwner):
 class FakeLab:
     """A lab of `nodes` fake nodes, all up, with `n1` as the leader."""
 
-    def __init__(self, path: Path, nodes: int, tasks: asyncio.TaskGroup) -> None:
-        spec = LabSpec(nodes=nodes, seed=1, clients=1, workload_rate=0)
+    def __init__(self, path: Path, nodes: int, tasks: asyncio.TaskGroup, **options: Any) -> None:
+        spec = LabSpec(nodes=nodes, seed=1, clients=1, workload_rate=0, **options)
         place = LabResources(
             "run", str(path / "s"), str(path), str(path / "nodes"), tuple(range(2_001, 2_001 + nodes)), b"secret", 0
         )
@@ -166,9 +166,9 @@ class FakeLab:
 
 
 @asynccontextmanager
-async def fake_lab(path: Path, nodes: int = 5) -> AsyncIterator[FakeLab]:
+async def fake_lab(path: Path, nodes: int = 5, **options: Any) -> AsyncIterator[FakeLab]:
     async with asyncio.TaskGroup() as tasks:
-        pretend = FakeLab(path, nodes, tasks)
+        pretend = FakeLab(path, nodes, tasks, **options)
         yield pretend
         pretend.lab.begin_shutdown()
         for task in list(tasks._tasks):

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from cluster.commands.zone_options import parse_zones
 from cluster.core.types import MS, SECOND
+from cluster.lab.supervisor.operation_stats import OperationStats
 from cluster.lab.supervisor.profiles import count_clients
 from cluster.sim.reenactment.live_run import UsedEventFilter
 from cluster.sim.reenactment.script import format_script
@@ -96,3 +97,26 @@ def test_lab_without_faults_is_reenacted_with_each_distance_once_and_the_live_la
         elif line.kind == "ok" and line.f == "write":
             latencies_us.append(line.at_us - invoked_us[line.process])
     assert 160 * MS < median(latencies_us) < 163 * MS
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("leader", ["us", "eu", "ap"])
+def test_clients_of_a_healthy_lab_keep_their_rate_and_are_never_slow(leader):
+    live = [*play(f"at 1 transfer {leader}", nodes=5, zones="three-regions"), count_operations(100 * SECOND, 1)]
+    setup = reenact(live)
+    records = []
+    run(setup, records.append)
+    since_us = setup.reenactment.start_us + 3 * SECOND
+    stats = OperationStats()
+    stats.service.zones._find_client = find_client_number
+    for record in records:
+        if not isinstance(record, HistoryLine):
+            stats.service.zones.handle_event(record)
+        elif since_us <= record.at_us < since_us + 10 * SECOND:
+            stats.count(record)
+            stats.gaps.feed(record)
+            stats.service.feed(record)
+    counted = stats.build_event(since_us + 10 * SECOND)
+    assert counted.invoked >= 390
+    assert (counted.failed, counted.unknown, counted.unavailable_us) == (0, 0, 0)
+    assert (counted.service.outage_count, counted.service.slow_us) == (0, 0)
