@@ -40,7 +40,7 @@ lazy from faultline._events import (
 lazy from faultline._histories import CheckReport, check
 lazy from faultline._incidents import IncidentReport, run_incident
 lazy from faultline._lab import Lab, LabFactory
-lazy from faultline._report import CheckStatus, Operations, Report
+lazy from faultline._report import CheckStatus, Latency, Operations, Report
 lazy from faultline._simulation import SeedFailure, SimulationReport, simulate
 lazy from faultline._sync_lab import SyncLab
 lazy from faultline._verdicts import Verdict, Violation
@@ -67,6 +67,7 @@ __all__ = [
     "Lab",
     "LabFactory",
     "LabStopped",
+    "Latency",
     "LeaderElected",
     "NodeChanged",
     "Operations",

@@ -22,6 +22,8 @@ __tracebackhide__ = is_deliberate
 
 LEADER_TIMEOUT_S = 30.0
 
+type ReadMode = Literal["linearizable", "lease", "serializable"]
+
 
 @dataclass(frozen=True)
 class CommandResult:
@@ -99,6 +101,7 @@ class LabState:
 
     title: str
     nodes: tuple[str, ...]
+    zones: Mapping[str, tuple[str, ...]]
     endpoints: Mapping[str, Endpoint]
 
 
@@ -131,7 +134,7 @@ class BaseLab:
     the nodes are real servers such as etcd, which a TOML *server file* describes.
 
     Args:
-        nodes: The number of nodes, by default 5. With `servers`, the server file sets the number instead.
+        nodes: The number of nodes, by default 5, or as many as `zones` has. With `servers`, the server file sets it.
         program: The command of a node that speaks the Maelstrom protocol, as for `faultline own`.
         servers: The path of a server file, the `[NAME=]HOST:PORT` or URL of a server that is already running, or a
             list of such addresses.
@@ -142,9 +145,10 @@ class BaseLab:
         record: The path of a new recording for `faultline replay`.
         log_dir: The directory in which to keep the output of a program or of servers.
         voters: The number of voting nodes of the built-in cluster.
-        profile: The timing profile of the built-in cluster: "demo", "lan" or "wan".
+        profile: The timing profile of the built-in cluster: "demo", "lan" or "wan". By default, it suits `zones`.
+        zones: The zones of the built-in cluster, as for `--zones`: "three-regions", or "us=n1,n2 eu=n3 us:eu=80ms".
         bugs: Protocol bugs to inject into the built-in cluster, as for `--break`.
-        tuning: Gossip and failure detector settings of the built-in cluster, as for `--set`.
+        tuning: Protocol settings of the built-in cluster, as for `--set`.
         leader_message: The message that identifies a program's leader, as `TYPE` or `TYPE.TERM_FIELD`.
         consistency: The consistency models for a program's transactions, separated by commas.
         strict: Whether a warning about `program` or `servers` makes the verdict "violation". Without
@@ -182,6 +186,7 @@ class BaseLab:
         log_dir: StrPath | None = None,
         voters: int | None = None,
         profile: Literal["demo", "lan", "wan"] | None = None,
+        zones: str | None = None,
         bugs: str | Sequence[str] | None = None,
         tuning: Mapping[str, str | float] | None = None,
         leader_message: str | None = None,
@@ -215,6 +220,11 @@ class BaseLab:
     def nodes(self) -> tuple[str, ...]:
         """The names of the nodes, such as "n1" or "etcd1"."""
         return self._get_state().nodes
+
+    @property
+    def zones(self) -> Mapping[str, tuple[str, ...]]:
+        """The nodes of each zone. It is empty unless the lab has zones."""
+        return dict(self._get_state().zones)
 
     @property
     def endpoints(self) -> Mapping[str, Endpoint]:

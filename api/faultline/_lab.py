@@ -1,16 +1,16 @@
 """`Lab`: a real local cluster that asynchronous code controls."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from concurrent import futures
 from contextlib import asynccontextmanager, suppress
 from types import NoneType
 from typing import Self
 
-from faultline._base_lab import LEADER_TIMEOUT_S, BaseLab, CommandResult, Fault
+from faultline._base_lab import LEADER_TIMEOUT_S, BaseLab, CommandResult, Fault, ReadMode
 from faultline._connection import require_numbers, wait_for
 from faultline._errors import LabStopped, is_deliberate
 from faultline._events import Event
-from faultline._report import Report
+from faultline._report import Latency, Report
 
 __tracebackhide__ = is_deliberate
 
@@ -123,13 +123,30 @@ class Lab(BaseLab):
         """
         await self._request(NoneType, "heal").wait_async()
 
-    async def put(self, key: str, value: str | int) -> None:
-        """Write a key through a workload client. If this raises `CommandFailed`, the write may still take effect."""
-        await self._request(NoneType, "put", key=key, value=str(value)).wait_async()
+    async def put(self, key: str, value: str | int, *, zone: str | None = None) -> None:
+        """Write a key through a workload client. If this raises `CommandFailed`, the write may still take effect.
 
-    async def get(self, key: str) -> str | None:
-        """Read a key through a workload client. Return None if it does not exist."""
-        return (await self._request(CommandResult, "get", key=key).wait_async()).value
+        The client is in `zone`, or by default in the first zone that has clients.
+        """
+        await self._request(NoneType, "put", key=key, value=str(value), zone=zone).wait_async()
+
+    async def get(
+        self, key: str, *, mode: ReadMode = "linearizable", at: str | None = None, zone: str | None = None
+    ) -> str | None:
+        """Read a key through a workload client. Return None if it does not exist.
+
+        With `at`, ask only that node, from its own zone unless `zone` is given. A follower serves only a "serializable"
+        read, which may be stale, and rejects any other with `CommandFailed`.
+        """
+        return (await self._request(CommandResult, "get", key=key, mode=mode, at=at, zone=zone).wait_async()).value
+
+    async def latency(self) -> Mapping[str, Latency]:
+        """Return the median latency of the workload's last few requests, for each zone that has clients.
+
+        A median is None until a request has succeeded with the present leader and round trips. Raise `UsageError` if
+        the lab has no zones.
+        """
+        return await self._request(dict[str, Latency], "latency").wait_async()
 
     async def finish(self) -> Report:
         """Heal all faults, run the final checks, stop the lab and return the report. Later calls return it again.

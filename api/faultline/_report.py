@@ -25,6 +25,14 @@ class Operations:
     unknown: int
 
 
+@dataclass(frozen=True)
+class Latency:
+    """The median latency of the successful requests from one zone, in seconds. It is None if there were none."""
+
+    write: float | None
+    read: float | None
+
+
 @dataclass(frozen=True, kw_only=True)
 class Report(BaseReport):
     """The result of `Lab.finish`.
@@ -33,6 +41,7 @@ class Report(BaseReport):
         linearizable: Whether the workload's history is linearizable. None if that was not checked or not decided.
         witness: The operations that prove a violation, as text. Set only if the user supplied the lab's nodes.
         leaders: The winner of each leader election, in order.
+        latency: For each zone, over the whole run. It is empty unless the lab has zones.
     """
 
     linearizable: bool | None
@@ -42,3 +51,4 @@ class Report(BaseReport):
     seed: int
     checks: Mapping[str, CheckStatus] = field(repr=False)
     witness: tuple[str, ...] = field(repr=False)
+    latency: Mapping[str, Latency] = field(repr=False, default_factory=dict)

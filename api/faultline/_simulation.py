@@ -57,25 +57,27 @@ def simulate(
     runtime: str | None = None,
     servers: StrPath | None = None,
     params: Mapping[str, object] | None = None,
+    zones: str | None = None,
 ) -> SimulationReport:
     """Simulate one run per seed, and check its invariants. Raise `UsageError` for an invalid option.
 
     Args:
         script: Commands to run on every seed, one per line, such as "at 3 crash leader".
         seeds: Consecutive seeds, by default the first 100, or the first 20 for `servers`.
-        nodes: The number of nodes, by default 5.
+        nodes: The number of nodes, by default 5, or as many as `zones` has.
         steps: The number of simulated events per seed before all faults are healed.
         faults: The kinds of random faults, "all" or "none". The default is "none" with a script, and otherwise "all".
             For a `program`, the default omits "dup", "reorder" and "crash".
         bugs: Protocol bugs to inject, as in `faultline sim --break`.
-        tuning: Gossip and failure detector settings, as in `faultline sim --set`.
+        tuning: Protocol settings, as in `faultline sim --set`.
+        zones: The zones of the built-in cluster, as in `faultline sim --zones`.
         calm: Whether to use a fast network and fast disks instead of random conditions.
         gossip: Whether to test gossip convergence too.
         stop_after: The number of failing seeds after which to stop, or 0 for no limit.
         repro_dir: The directory in which to save failing runs. For each check, the first run that violates it is
             shrunk to a smaller run.
         program: The command of a Maelstrom node to simulate instead of the built-in cluster. It excludes `steps`,
-            `bugs`, `tuning` and `gossip`. The remaining arguments require it or `servers`.
+            `bugs`, `tuning`, `zones` and `gossip`. The remaining arguments require it or `servers`.
         workload: The client workload, by default "lin-kv".
         consistency: The consistency models for transactions, separated by commas.
         rate: The workload's operations per second. By default, each seed chooses a rate.

@@ -1,16 +1,16 @@
 """`SyncLab`: a real local cluster that blocking code controls."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from types import NoneType
 from typing import Self
 
-from faultline._base_lab import LEADER_TIMEOUT_S, BaseLab, CommandResult, Fault
+from faultline._base_lab import LEADER_TIMEOUT_S, BaseLab, CommandResult, Fault, ReadMode
 from faultline._connection import require_numbers
 from faultline._errors import LabStopped, is_deliberate
 from faultline._events import Event
-from faultline._report import Report
+from faultline._report import Latency, Report
 
 __tracebackhide__ = is_deliberate
 
@@ -77,13 +77,19 @@ class SyncLab(BaseLab):
         """Heal all faults, restart the nodes that are down, and wait until the cluster is ready. Data is kept."""
         self._request(NoneType, "heal").wait()
 
-    def put(self, key: str, value: str | int) -> None:
+    def put(self, key: str, value: str | int, *, zone: str | None = None) -> None:
         """Write a key through a workload client."""
-        self._request(NoneType, "put", key=key, value=str(value)).wait()
+        self._request(NoneType, "put", key=key, value=str(value), zone=zone).wait()
 
-    def get(self, key: str) -> str | None:
+    def get(
+        self, key: str, *, mode: ReadMode = "linearizable", at: str | None = None, zone: str | None = None
+    ) -> str | None:
         """Read a key through a workload client. Return None if it does not exist."""
-        return self._request(CommandResult, "get", key=key).wait().value
+        return self._request(CommandResult, "get", key=key, mode=mode, at=at, zone=zone).wait().value
+
+    def latency(self) -> Mapping[str, Latency]:
+        """Return the median latency of the workload's last few requests, for each zone that has clients."""
+        return self._request(dict[str, Latency], "latency").wait()
 
     def finish(self) -> Report:
         """Heal all faults, run the final checks, stop the lab and return the report. Later calls return it again."""

@@ -23,6 +23,29 @@ async def collect(lab, kind):
     return [event async for event in lab.events() if isinstance(event, kind)]
 
 
+@pytest.mark.exhaustive
+async def test_zones_place_requests_and_have_latencies():
+    async with faultline.Lab(zones="us=n1,n2 eu=n3 rtt=40ms", profile="wan", rate=20) as lab:
+        assert lab.zones == {"us": ("n1", "n2"), "eu": ("n3",)}
+        await lab.run("transfer us")
+        async with lab.fault("isolate eu"):
+            await lab.put("origin", "sent from eu")
+            assert await lab.get("origin", zone="us") == "sent from eu"
+            assert await lab.get("origin", mode="serializable", at="eu") is None
+            with pytest.raises(faultline.CommandFailed, match="n3 rejected the read"):
+                await lab.get("origin", at="n3")
+        with pytest.raises(faultline.UsageError, match="unknown zone 'ap'"):
+            await lab.put("origin", "ap", zone="ap")
+        await lab.run("clients in eu")
+        while (await lab.latency())["eu"].write is None:
+            await lab.run("expect writes within 30s")
+        assert list(await lab.latency()) == ["eu"]
+        report = await lab.finish()
+    assert report.passed, report.reason
+    assert list(report.latency) == ["us", "eu"]
+    assert report.latency["eu"].write >= 0.04
+
+
 @pytest.mark.smoke
 @pytest.mark.exhaustive
 async def test_failover_is_reported_and_recorded(runtime, tmp_path):

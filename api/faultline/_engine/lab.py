@@ -12,7 +12,8 @@ from msgspec.structs import replace
 from cluster.clock.monotonic import now_us
 from cluster.commands import display_command, model, parse
 from cluster.commands.words import ParseError, did_you_mean
-from cluster.core.types import SECOND
+from cluster.core.kv.ops import READ_MODES
+from cluster.core.types import SECOND, Micros
 from cluster.lab.session.commander import APPLY_TIMEOUT_S
 from cluster.lab.session.driver import READY_TIMEOUT_S
 from cluster.lab.session.journal import check_recording_path
@@ -30,7 +31,7 @@ from faultline._base_lab import CommandResult, Endpoint, Fault, LabState
 from faultline._engine.client import LabClient
 from faultline._engine.events import EventTranslator
 from faultline._engine.log_files import claim_logs
-from faultline._engine.options import LabOptions, convert_options
+from faultline._engine.options import LabOptions, choose, convert_options
 from faultline._engine.report import build_report
 from faultline._errors import (
     CommandFailed,
@@ -42,7 +43,7 @@ from faultline._errors import (
     WaitTimeout,
 )
 from faultline._events import Event
-from faultline._report import Report
+from faultline._report import Latency, Report
 
 _ERRORS = {CommandOutcome.REJECTED: CommandRejected, CommandOutcome.MISSED: ExpectationMissed}
 
@@ -144,6 +145,7 @@ class EngineLab:
         state = LabState(
             title=f"{view.lab.run}, seed {view.lab.seed}",
             nodes=tuple(map(view.name_of, view.nodes)),
+            zones={zone.name: zone.nodes for zone in view.zones.zones},
             endpoints={
                 server.name: _build_endpoint(client, server) for server in view.servers if server.client_address
             },
@@ -244,11 +246,38 @@ class EngineLab:
 
         await _wait(client, is_ready, self._ready_timeout_s, "the cluster did not recover")
 
-    async def put(self, key: str, value: str) -> None:
-        await self._run_put_or_get(model.Put(key, value))
+    async def latency(self) -> dict[str, Latency]:
+        view = self._client.view
+        if not view.zones:
+            raise UsageError('this lab has no zones: start it with zones="three-regions", for example')
+        latencies = dict.fromkeys(view.zones.client_zones, Latency(None, None))
+        for service in view.ops.service.zones if view.ops and view.ops.service else ():
+            if service.zone in latencies:
+                latencies[service.zone] = Latency(_to_seconds(service.write_us), _to_seconds(service.read_us))
+        return latencies
 
-    async def get(self, key: str) -> CommandResult:
-        return await self._run_put_or_get(model.Get(key))
+    async def put(self, key: str, value: str, zone: str | None) -> None:
+        # With an explicit zone, a value that ends in "from eu" stays whole.
+        zone = self._check_zone(zone) or self._client.view.zones.zone_of_client(1)
+        await self._run_put_or_get(model.Put(key, value, zone))
+
+    async def get(self, key: str, mode: str, at: str | None, zone: str | None) -> CommandResult:
+        node = ""
+        if at is not None:
+            targets = self._client.view.dialect.parse_target(str(at))
+            if not targets or len(targets) > 1:
+                raise UsageError(f"at= must be one node, role or zone, not {str(at)[:40]!r}")
+            node = targets[0]
+        command = model.Get(key, choose("mode", str(mode), READ_MODES), node, self._check_zone(zone))
+        if command != model.Get(key) and self._client.view.has_user_nodes:
+            raise UsageError("mode= and at= apply only to the built-in cluster: omit them")
+        return await self._run_put_or_get(command)
+
+    def _check_zone(self, zone: str | None) -> str:
+        if zone is None:
+            return ""
+        self._client.view.zones.require(str(zone))
+        return zone
 
     async def _run_put_or_get(self, command: model.Put | model.Get) -> CommandResult:
         """Run a put or a get, which is sent to the lab as a line of text.
@@ -266,6 +295,10 @@ class EngineLab:
                 "without leading or trailing spaces"
             )
         return await self.run(text)
+
+
+def _to_seconds(duration_us: Micros | None) -> float | None:
+    return None if duration_us is None else duration_us / SECOND
 
 
 async def _execute(client: LabClient, text: str, typed: str) -> CommandResult:

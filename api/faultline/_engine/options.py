@@ -12,7 +12,8 @@ from cluster.commands.settings import bug_settings
 from cluster.commands.tuning import TuningChange, parse_assignment
 from cluster.commands.words import did_you_mean
 from cluster.core.types import NODES_MAX, SECOND
-from cluster.lab.supervisor.profiles import DEFAULT_NODES, PROFILES, check_spec
+from cluster.lab.supervisor.profiles import PROFILES, check_spec
+from cluster.lab.supervisor.spec_completion import complete_spec
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from cluster.text.documents import has_toml_suffix
 from faultline._errors import UsageError
@@ -42,6 +43,7 @@ class LabOptions:
     log_dir: str | None
     voters: int | None
     profile: str | None
+    zones: str | None
     bugs: str | Sequence[str] | None
     tuning: Mapping[str, object] | None
     leader_message: str | None
@@ -80,10 +82,11 @@ class LabOptions:
         reject_options(self, kind, *(name for name in vars(self) if name not in (*accepted, *_SHARED_OPTIONS)))
 
     def _build_built_in_spec(self) -> LabSpec:
-        self._reject_other_options("the built-in cluster", "nodes", "voters", "profile", "bugs", "tuning")
-        profile = "demo" if self.profile is None else self.profile
-        return LabSpec(
-            nodes=DEFAULT_NODES if self.nodes is None else self.nodes,
+        self._reject_other_options("the built-in cluster", "nodes", "voters", "profile", "zones", "bugs", "tuning")
+        self._check_node_count()
+        profile = self.profile or ""
+        spec = LabSpec(
+            nodes=self.nodes or 0,
             voters=self.voters or 0,
             seed=self.seed,
             profile=match_name(profile, PROFILES) or profile,
@@ -92,13 +95,17 @@ class LabOptions:
             workload_rate=_BUILT_IN_RATE if self.rate is None else self.rate,
             tuning=parse_tuning(self.tuning),
         )
+        return complete_spec(spec, self.zones or "").spec
+
+    def _check_node_count(self) -> None:
+        if self.nodes is not None and not 1 <= self.nodes <= NODES_MAX:
+            raise UsageError(f"a lab must have 1 to {NODES_MAX} nodes, not {self.nodes}")
 
     def _build_program_spec(self, program: str | Sequence[str]) -> LabSpec:
         self._reject_other_options(
             "a program", "program", "nodes", "workload", "leader_message", "consistency", "strict", "ordered"
         )
-        if self.nodes is not None and not 1 <= self.nodes <= NODES_MAX:
-            raise UsageError(f"a lab must have 1 to {NODES_MAX} nodes, not {self.nodes}")
+        self._check_node_count()
         nodes = options.parse_nodes(self.nodes, "")
         words = as_names(program)
         if words and has_toml_suffix(words[0]):

@@ -11,7 +11,7 @@ from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.verdict import Verdict
 from faultline._events import CheckState
-from faultline._report import CheckStatus, Operations, Report
+from faultline._report import CheckStatus, Latency, Operations, Report
 from faultline._verdicts import Violation
 
 
@@ -62,7 +62,15 @@ def build_report(driver: LabDriver) -> Report:
         seed=view.lab.seed,
         checks=checks,
         witness=tuple(name_servers(view, line) for line in view.traffic.result.witness) if view.traffic.result else (),
+        latency={
+            zone.name: Latency(_to_seconds(zone.write_median_ms), _to_seconds(zone.read_median_ms))
+            for zone in reporter.zones.list_entries()
+        },
     )
+
+
+def _to_seconds(duration_ms: float | None) -> float | None:
+    return None if duration_ms is None else duration_ms / 1000
 
 
 def _is_linearizable(status: CheckStatus | None, verdict: Verdict) -> bool | None:

@@ -36,7 +36,7 @@ from faultline._errors import EnvironmentFailed, UsageError
 from faultline._simulation import SeedFailure, SimulationReport
 from faultline._verdicts import Violation
 
-_BUILT_IN_OPTIONS = ("steps", "bugs", "tuning", "gossip")
+_BUILT_IN_OPTIONS = ("steps", "bugs", "tuning", "gossip", "zones")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -61,6 +61,7 @@ class _Options:
     ordered: bool
     watch: Mapping[str, str] | None
     invariants: str | Sequence[str] | None
+    zones: str | None = None
     runtime: str | None = None
     servers: str | None = None
     params: Mapping[str, str | int | float | bool] | None = None
@@ -97,6 +98,7 @@ def _simulate_built_in(first: int, last: int, options: _Options) -> SimulationRe
         tuning=parse_tuning(options.tuning),
         gossip_checks=options.gossip,
         script=None if options.script is None else ("script", options.script),
+        zones=options.zones or "",
     )
     totals = sweep(
         template,
