@@ -20,6 +20,14 @@ class ZoneEntry(msgspec.Struct, frozen=True):
     read_median_ms: float | None
 
 
+def warn_of_initial_timeout(view: ClusterView) -> str:
+    """Return a warning if the election timeout with which the lab started is too short for its zones, or else ""."""
+    if view.lab is None:
+        return ""
+    policy = Policy(raft=RaftPolicy(election_min_us=view.lab.election_min_us))
+    return warn_of_short_timeout(Places(view.zones), policy, view.lab.voters)
+
+
 class ZoneReport:
     """Call `update` with each new view.
 
@@ -33,12 +41,10 @@ class ZoneReport:
         self._services: dict[str, ZoneService] = {}  # a zone whose clients have left keeps its last one
 
     def update(self, view: ClusterView) -> None:
-        if not view.zones or view.lab is None:
+        if not view.zones:
             return
-        if not self.zones:
-            policy = Policy(raft=RaftPolicy(election_min_us=view.lab.election_min_us))
-            if warning := warn_of_short_timeout(Places(view.zones), policy, view.lab.voters):
-                self.notes.append(warning)
+        if not self.zones and (warning := warn_of_initial_timeout(view)):
+            self.notes.append(warning)
         self.zones = view.zones
         if view.ops is not None and view.ops.service is not None:
             self._services.update((service.zone, service) for service in view.ops.service.zones)

@@ -17,6 +17,7 @@ from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import NODES_MAX, Micros, NodeId
 from cluster.sim.reenactment_plan import Reenactment, check_plan
+from cluster.telemetry.profiles import PROFILES
 
 FAULTS = list_random_kinds(LabKind.BUILT_IN)
 # Maps the name that users see to the kind in `FAULTS`.
@@ -142,7 +143,8 @@ def check_setup(setup: Setup) -> None:
     if setup.zones and setup.reenactment is None and setup.zones.nodes != setup.members:
         raise UsageError(f"the zones must hold exactly the nodes n1 to n{setup.nodes}")
     check_bug_names(setup.injected_bugs)
-    check_interval_fits_timeout(Tuning.from_policy(Policy()), Tuning.from_policy(with_tuning(Policy(), setup.tuning)))
+    profile = PROFILES[setup.zones.default_profile]
+    check_interval_fits_timeout(Tuning.from_policy(profile), Tuning.from_policy(with_tuning(profile, setup.tuning)))
 
 
 def runs_gossip_checks(setup: Setup) -> bool:

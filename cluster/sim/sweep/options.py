@@ -61,7 +61,6 @@ def build_template(
         fault_kinds=parse_fault_kinds(faults or default_faults),
         injected_bugs=injected_bugs,
         uniform_environment=calm,
-        tuning=tuning,
         gossip_checks=gossip_checks,
         keep_going=keep_going,
     )
@@ -71,6 +70,8 @@ def build_template(
     zoned = read_zones(zones, text, name, () if nodes is None else setup.members)
     if zoned.zones:
         setup = replace(setup, zones=zoned.zones, nodes=len(zoned.zones.nodes))
+    setup = replace(setup, tuning=tuning)  # the valid values depend on the profile, which the zones choose
+    check_setup(setup)
     if script is None:
         return Template(setup, [])
     lines = parse_simulated_script(zoned.text, name, setup.members, setup.zones)

@@ -13,7 +13,7 @@ from cluster.commands import display_command, find_leading_verb
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
-from cluster.telemetry.events import CommandDone, Event, TuningChanged
+from cluster.telemetry.events import CommandDone, Event, PlacesChanged, TuningChanged
 from cluster.telemetry.reducers.log_lines import display_end_reason
 from cluster.telemetry.view import ClusterView, PastFault
 from tui.cli.own import plain_text as own_plain_text
@@ -33,7 +33,7 @@ OUTCOME_LABELS: dict[str, str] = {
 def describe_command_results(batch: Iterable[Event], client_name: str) -> list[str]:
     """Describe the results of the commands that the client `client_name` sent.
 
-    Also describe any changes that other clients made to the gossip settings.
+    Also describe any changes that other clients made to the settings or the zones.
     """
     lines = []
     for event in batch:
@@ -42,6 +42,9 @@ def describe_command_results(batch: Iterable[Event], client_name: str) -> list[s
         elif isinstance(event, TuningChanged) and event.by != client_name:
             action = "changed" if event.cause == "tune" else "reverted"
             lines.append(f"Gossip settings {action} by {event.by}. The values are now: {event.tuning.describe()}.")
+        elif isinstance(event, PlacesChanged) and event.text and event.by != client_name:
+            action = "Reverted" if event.cause == "undo" else "Changed"
+            lines.append(f"{action} by {event.by}: {display_command(event.text)}.")
     return [spell_out_symbols(line) for line in lines if line]
 
 

@@ -20,6 +20,7 @@ from cluster.commands.words import ParseError
 from cluster.core.errors import FaultlineError, UsageError
 from cluster.lab.session.live import LiveSession
 from cluster.reports.skips import RunWarning, Skips, list_file_warnings
+from cluster.reports.zone_report import warn_of_initial_timeout
 from cluster.scripts.results import ScriptTracker
 from cluster.server_file.passwords import omit_ordinary
 from cluster.telemetry.events import CommandDone
@@ -118,6 +119,8 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
             loop.add_signal_handler(number, handler)
     if client.interactive:
         print_line(WELCOME)
+    if warning := warn_of_initial_timeout(store.view):
+        print_line(f"Warning: {warning}.")
     async with asyncio.TaskGroup() as tasks:
         coroutines = (
             client.receive_events(),

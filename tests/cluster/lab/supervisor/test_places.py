@@ -120,6 +120,15 @@ async def test_bug_in_set_counts_as_injected(tmp_path):
     assert (setup.injected_bugs, setup.tuning) == (("pre_vote",), tuning[1:])
 
 
+def test_set_is_checked_against_the_profile_of_the_zones():
+    tuning = (("election_min_us", "1500ms"),)
+    options = {"nodes": None, "steps": None, "faults": None, "bugs": (), "calm": False, "gossip_checks": False}
+    assert build_template(**options, tuning=tuning, script=None, zones="three-regions").setup.tuning == tuning
+    assert complete_spec(LabSpec(tuning=tuning), "three-regions").spec.tuning == tuning
+    with pytest.raises(UsageError, match="would exceed election-max"):
+        build_template(**options, tuning=tuning, script=None)
+
+
 def test_zones_decide_the_size_unless_an_option_or_the_data_does(tmp_path):
     script = "zones us=n1,n2 eu=n3 rtt=80ms\nat 1 heal"
     assert complete_spec(LabSpec(nodes=0), script=script).spec.nodes == 3

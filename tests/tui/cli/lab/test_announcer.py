@@ -3,9 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
+from cluster.commands.places import NO_PLACES
 from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import MS, SECOND
-from cluster.telemetry.events import ENDED_BY_CRASH, ENDED_WITH_LAB, CommandDone
+from cluster.telemetry.events import ENDED_BY_CRASH, ENDED_WITH_LAB, CommandDone, PlacesChanged
 from cluster.telemetry.view import ClusterView, PastFault
 from tests.cluster.telemetry.sample_events import tuned
 from tests.tui import sample_views as views
@@ -90,3 +91,9 @@ def test_tuning_is_announced_only_to_the_other_clients():
     batch = [tuned(5, by="ada", threshold=12.0)]
     assert describe_command_results(batch, "ada") == []
     assert "threshold 12" in describe_command_results(batch, "bob")[0]
+
+
+def test_round_trip_is_announced_only_if_another_client_changed_it() -> None:
+    changed = PlacesChanged(0, NO_PLACES, "command", "bob", "rtt zone:us zone:eu 90ms")
+    assert describe_command_results([changed], "ada") == ["Changed by bob: rtt us eu 90ms."]
+    assert describe_command_results([changed], "bob") == []
