@@ -21,7 +21,7 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.debugger import debug_commands
 from cluster.debugger.answers.descriptions import describe_message, format_seconds
 from cluster.debugger.built_in.breakpoints import can_break_on
-from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.built_in.protocols import PROTOCOLS, find_protocols
 from cluster.debugger.built_in.recorded_run import RecordedRun
 from cluster.debugger.debugger import CommandResult, NotReached, ReadOnlyDebugger, WriteFile
 from cluster.debugger.search.patterns import Match, Pattern
@@ -204,7 +204,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     async def execute_live(self, text: str) -> CommandResult:
         """Execute any debugger command, including those that run or change the cluster."""
-        request = debug_commands.parse_command(text, PROTOCOLS)
+        request = debug_commands.parse_command(text, find_protocols(self.view.zones))
         handler = _HANDLERS.get(type(request))
         if handler is not None:
             return await handler(self, request)

@@ -50,20 +50,30 @@ class OperationChooser:
         self._run = hashlib.blake2b(secret, digest_size=3).hexdigest()
         self._written = 0
         self._last_read_values: dict[str, str] = {}  # the last value read per key: what a compare-and-set expects
+        self._last_read_key = ""
 
     def next(self, now: Micros, rate: float) -> ChosenOperation:
         """Generate the next operation. `rate` is this client's operations per second."""
         percentile = self._rng.randrange(100)
         if percentile >= _READ_PERCENT + _WRITE_PERCENT + _CAS_PERCENT:
             return self._next_slot_write()
-        key = hot_key(self._run, key_generation(now, rate * self._clients), self._rng.randrange(HOT_KEY_COUNT))
+        generation = key_generation(now, rate * self._clients)
+        key = hot_key(self._run, generation, self._rng.randrange(HOT_KEY_COUNT))
         if percentile < _READ_PERCENT:
             return ChosenOperation(Get(key))
         value = self._unique_value()
-        expected = self._last_read_values.get(key)
-        if percentile >= _READ_PERCENT + _WRITE_PERCENT and expected is not None:
-            return ChosenOperation(Cas(key, expected, value))
+        if percentile >= _READ_PERCENT + _WRITE_PERCENT:
+            key = self._choose_cas_key(key, generation)
+            if key in self._last_read_values:
+                return ChosenOperation(Cas(key, self._last_read_values[key], value))
         return ChosenOperation(Put(key, value))
+
+    def _choose_cas_key(self, random_key: str, generation: int) -> str:
+        """With more clients than keys, each reads a key so rarely that only its newest value may still be current."""
+        if self._clients <= HOT_KEY_COUNT:
+            return random_key
+        hot_keys = [hot_key(self._run, generation, number) for number in range(HOT_KEY_COUNT)]
+        return self._last_read_key if self._last_read_key in hot_keys else random_key
 
     def record_read(self, key: str, value: str | None) -> None:
         """Remember a read result as the expected value of the key's next compare-and-set."""
@@ -71,6 +81,7 @@ class OperationChooser:
             if len(self._last_read_values) >= 4 * HOT_KEY_COUNT:
                 self._last_read_values.pop(next(iter(self._last_read_values)))
             self._last_read_values[key] = value
+            self._last_read_key = key
 
     def slot_key(self, slot: int) -> str:
         return f"{self.slot_prefix}{slot}"

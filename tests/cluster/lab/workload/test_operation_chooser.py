@@ -141,3 +141,18 @@ def test_current_era_contains_the_current_time(now: int, rate: float) -> None:
     assert 0 <= now - began * SECOND < 32 * SECOND
     assert key_generation(began * SECOND, rate) == began
     assert (now - began * SECOND) / SECOND * rate <= max(32 * rate, 2 * HOT_KEY_COUNT * OPERATIONS_PER_KEY + rate)
+
+
+def test_one_of_many_clients_compares_with_its_newest_read() -> None:
+    chooser = OperationChooser("c1", 0, b"run", 18, random.Random(1))
+    newest = None
+    compared = []
+    for number in range(300):
+        operation = chooser.next(NOW, 2.0).operation
+        if isinstance(operation, Get):
+            newest = (operation.key, str(number))
+            chooser.record_read(*newest)
+        elif isinstance(operation, Cas):
+            compared.append((operation.key, operation.expected) == newest)
+    assert compared
+    assert all(compared)
