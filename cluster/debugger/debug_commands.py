@@ -15,6 +15,7 @@ from cluster.commands.dialect import Dialect
 from cluster.commands.grammar import UnknownVerb
 from cluster.commands.quantities import is_unit, parse_duration
 from cluster.commands.words import Word, did_you_mean, incomplete_command, invalid_word
+from cluster.commands.zones import Zones
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.debugger.claims import Lack
@@ -82,6 +83,12 @@ class Why(msgspec.Struct, frozen=True):
     violation: bool = False
     step: int | None = None
     lacks: Lack | None = None
+
+
+class WhySlow(msgspec.Struct, frozen=True):
+    """Split the latency of the median write from `zone`, or by default from the slowest zone."""
+
+    zone: str = ""
 
 
 class Show(msgspec.Struct, frozen=True):
@@ -223,6 +230,7 @@ DebuggerCommand = (
     | Break
     | Find
     | Why
+    | WhySlow
     | Show
     | ShowMessage
     | ListRequests
@@ -363,9 +371,11 @@ def _read_break(line: WordReader, protocols: ProtocolSet) -> Break:
     return Break(read_pattern(line, protocols))
 
 
-def _read_why(line: WordReader, protocols: ProtocolSet) -> Why:
+def _read_why(line: WordReader, protocols: ProtocolSet) -> Why | WhySlow:
     if not line.next_word:
         return Why()
+    if not protocols.has_user_nodes and line.accept("slow"):
+        return _read_why_slow(line, protocols.dialect.zones)
     if line.accept("violation"):
         return Why(violation=True)
     if line.next_word == "no" and not protocols.has_user_nodes:
@@ -385,6 +395,16 @@ def _read_why(line: WordReader, protocols: ProtocolSet) -> Why:
             raise invalid_word(word, "a step such as 877")
         return Why(step=int(word.text))
     return Why(pattern=read_pattern(line, protocols))
+
+
+def _read_why_slow(line: WordReader, zones: Zones) -> WhySlow:
+    if not line.next_word:
+        return WhySlow()
+    if not line.accept("from"):
+        raise invalid_word(line.take(""), "'from' and a zone")
+    zone = line.take("a zone").key
+    zones.require(zone)
+    return WhySlow(zone)
 
 
 def _read_show(line: WordReader, protocols: ProtocolSet) -> Show | ShowMessage:

@@ -52,6 +52,10 @@ NO_PROTOCOL_EVENT_TEXT: Final = "no protocol event at this step (only client, ti
 QUESTIONS_UNSUPPORTED_TEXT: Final = (
     "'what if' needs a simulated run of the built-in cluster: a seed, a repro, or a recording with --what-if"
 )
+WHY_SLOW_UNSUPPORTED_TEXT: Final = (
+    "'why slow' needs the clients' side, which only a simulation has: open a recording with --what-if, "
+    "or press W in a lab's dashboard"
+)
 # How an error message describes an input that is not a message, as in "m12 is a timer on n1".
 _NON_MESSAGE_INPUT_PHRASES: Final = {
     TIMER: "a timer on",
@@ -175,6 +179,8 @@ class ReadOnlyDebugger[RunT: DebuggableRun]:
             return "pdb reruns the program, so it needs a repro and the program: faultline debug REPRO PROGRAM"
         if isinstance(command, debug_commands.WhatIf):
             return QUESTIONS_UNSUPPORTED_TEXT
+        if isinstance(command, debug_commands.WhySlow):
+            return WHY_SLOW_UNSUPPORTED_TEXT
         if self.read_only_reason:
             return self.read_only_reason
         if isinstance(command, debug_commands.Compare | debug_commands.Branches | debug_commands.Blame):

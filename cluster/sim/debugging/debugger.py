@@ -1,9 +1,10 @@
-"""The debugger for simulated runs: extends `BranchingDebugger` with `blame`, `what if` and `save`.
+"""The debugger for simulated runs: extends `BranchingDebugger` with `blame`, `why slow`, `what if` and `save`.
 
 `blame` finds the step at which an injected bug causes a violation.
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import Any, ClassVar, Final
 
 import msgspec
@@ -29,12 +30,16 @@ from cluster.sim.environment import sample_environment
 from cluster.sim.questions.answer import Answer
 from cluster.sim.questions.chart import format_answer
 from cluster.sim.questions.menu import build_menu
-from cluster.sim.questions.question import Question, build_question, drop_fault
+from cluster.sim.questions.question import Question, add_lab_clients, build_question, drop_fault, has_lab_clients
 from cluster.sim.questions.reruns import answer_question
 from cluster.sim.repros.repro import build_repro
 from cluster.sim.repros.repro import encode_repro as repro_written
 from cluster.sim.scripting.overrides import Override, StepAction, format_override
 from cluster.sim.setup import Setup
+from cluster.sim.slowness.answer import SlowWrite
+from cluster.sim.slowness.drawing import format_slow_write
+from cluster.sim.slowness.explanation import explain_period
+from cluster.sim.slowness.periods import find_first_election, find_period, find_slowest_period
 from cluster.telemetry.display.check_names import display_check
 from cluster.text.escaping import quote_path
 
@@ -48,6 +53,12 @@ class QuestionResult(CommandResult, frozen=True, kw_only=True):
     new_branch: str
 
 
+class SlowResult(CommandResult, frozen=True, kw_only=True):
+    """The result of `why slow`."""
+
+    slow: SlowWrite
+
+
 class Debugger(BranchingDebugger[Branch]):
     """Debugs one simulated run and its branches. `write(name, data)` must write a file atomically."""
 
@@ -55,6 +66,7 @@ class Debugger(BranchingDebugger[Branch]):
         super().__init__(Branch("a", setup), write)
         if setup.reenactment is not None:
             self.step = self.run.step_at(setup.reenactment.opens_at_us) or 0
+        self._spare_branch_name = ""  # of the branch that `why slow` made, until the user opens it
         # The UI layer substitutes a faster function with the same results, which needs processes.
         self.answer_question: Callable[[Question], Answer] = answer_question
 
@@ -82,6 +94,47 @@ class Debugger(BranchingDebugger[Branch]):
         if request.violation and can_blame(self.run.setup):
             return msgspec.structs.replace(answer, text=(*answer.text, BLAME_HINT))
         return answer
+
+    def _why_slow(self, request: debug_commands.WhySlow) -> SlowResult:
+        answer = self.explain_slowness(request.zone)
+        return SlowResult(
+            step=self.step,
+            at_us=self.run.at_us(self.step),
+            branch=self.run.name,
+            text=tuple(format_slow_write(answer)),
+            conclusion=answer.sentence,
+            faults=answer.shares.faults,
+            slow=answer,
+        )
+
+    def explain_slowness(self, zone: str = "") -> SlowWrite:
+        """Explain the median write around the current step or, at step 0, of the run's slowest period."""
+        # A command that the user has just typed takes effect before the next step, but at this step's time.
+        at_us = self.run.at_us(self.step)
+        find = partial(find_period, at_us=at_us) if self.step else find_slowest_period
+        period = find(self.run)
+        if not period.lacks_clients or has_lab_clients(self.run.setup):
+            return explain_period(self.run, period, zone)
+        branch = self._find_branch_with_clients(period.first_step if self.step else find_first_election(self.run))
+        answer = explain_period(branch, find(branch), zone)
+        note = f"This run's clients rarely write, so the answer is from branch {branch.name}, which adds steady ones."
+        return msgspec.structs.replace(answer, notes=(*answer.notes, note))
+
+    def _find_branch_with_clients(self, fork_step: int) -> Branch:
+        """Return a variant of the current branch with more clients. It replaces one that the user never opened."""
+        setup = add_lab_clients(self.run, fork_step)
+        for branch in self.branches.values():
+            if branch.setup == setup:
+                return branch
+        name = self._spare_branch_name = self._spare_branch_name or self._choose_branch_name()
+        self._branches[name] = Branch(name, setup, self.run.name, fork_step)
+        self._last_steps[name] = fork_step
+        return self._branches[name]
+
+    def _switch_branch(self, branch: Branch, step: int) -> None:
+        if branch.name == self._spare_branch_name:
+            self._spare_branch_name = ""
+        super()._switch_branch(branch, step)
 
     def _blame(self, request: debug_commands.Blame) -> CommandResult:
         outcome = self.run.outcome()
@@ -203,5 +256,6 @@ class Debugger(BranchingDebugger[Branch]):
         debug_commands.WhatIf: _what_if,
         debug_commands.Save: _save,
         debug_commands.Why: _why_with_hint,
+        debug_commands.WhySlow: _why_slow,
         debug_commands.Blame: _blame,
     }

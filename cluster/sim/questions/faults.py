@@ -6,6 +6,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.commands import display_command, model, parse
+from cluster.commands.zones import Zones
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.debugger.traces.trace import RunTrace
@@ -44,7 +45,7 @@ class RunFault(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def list_faults(trace: RunTrace, nodes: Sequence[NodeId] = ()) -> list[RunFault]:
-    """List the faults so far. A fault on all of `nodes` is named with `all`."""
+    """List the faults so far. A fault on all of `nodes` is named with `all`, and one on a zone with its name."""
     faults: dict[int, RunFault] = {}
     for record in trace.events:
         event = record.event
@@ -52,7 +53,7 @@ def list_faults(trace: RunTrace, nodes: Sequence[NodeId] = ()) -> list[RunFault]
             faults[event.id] = RunFault(
                 id=event.id,
                 kind=event.kind,
-                text=format_fault(event, nodes),
+                text=format_fault(event, nodes, trace.places_at(record.step).zones),
                 step=record.step,
                 at_us=event.at_us,
                 duration_us=max(0, event.until_us - event.at_us),
@@ -73,14 +74,14 @@ def list_planned_faults(branch: Branch) -> list[RunFault]:
     return faults
 
 
-def format_fault(event: FaultBegan, nodes: Sequence[NodeId]) -> str:
+def format_fault(event: FaultBegan, nodes: Sequence[NodeId], zones: Zones) -> str:
     """Return a fault's command without its duration."""
     command = parse(event.text)
     if isinstance(command, model.Fault):
         command = replace(command, for_us=0)
     words = display_command(command.canonical()).split()
     everyone = ",".join(nodes) if len(nodes) > 1 else ""
-    return " ".join("all" if word == everyone else word for word in words)
+    return " ".join("all" if word == everyone else ",".join(zones.abbreviate(word.split(","))) for word in words)
 
 
 def is_new_fault(event: FaultBegan) -> bool:

@@ -210,7 +210,8 @@ class Observer:
             if period := self._open_faults.pop(event.id, None):
                 period.end_us = event.at_us
         elif is_new_fault(event):
-            period = Period(event.at_us, self._seen.end_us, text=format_fault(event, self._question.setup.members))
+            text = format_fault(event, self._question.setup.members, self._question.setup.zones)
+            period = Period(event.at_us, self._seen.end_us, text=text)
             self._open_faults[event.id] = period
             subject = self._question.fault
             is_subject = subject is not None and event.id == subject.id

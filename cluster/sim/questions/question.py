@@ -26,6 +26,7 @@ from cluster.sim.scripting.overrides import (
     Prolong,
     Reseed,
     RunLater,
+    adds_lab_clients,
     format_override,
     parse_override,
 )
@@ -161,6 +162,18 @@ def drop_fault(branch: Branch, step: int, change: DropFault) -> tuple[RunFault, 
     later, _ = _carry_over(branch, fault.step - 1)
     dropped = format_override(Override(fault.step, DropFault(fault.id)))
     return fault, replace(branch.setup, overrides=(*_list_earlier(branch, fault.step - 1), *later, dropped))
+
+
+def has_lab_clients(setup: Setup) -> bool:
+    is_reenacted = setup.reenactment is not None and setup.reenactment.has_lab_clients
+    return is_reenacted or adds_lab_clients(setup.overrides)
+
+
+def add_lab_clients(branch: Branch, fork_step: int) -> Setup:
+    """Return the setup of the same run, in which the clients of a live lab start after `fork_step`."""
+    later, _ = _carry_over(branch, fork_step)
+    added = format_override(Override(fork_step + 1, AddLabClients()))
+    return replace(branch.setup, overrides=(*_list_earlier(branch, fork_step), *later, added))
 
 
 def find_startup_us(setup: Setup, fault: RunFault) -> Micros:
