@@ -10,9 +10,10 @@ from typing import Final
 
 import msgspec
 
-from cluster.commands import Command, model, parse
+from cluster.commands import Command, find_leading_verb, model, parse
 from cluster.commands.dialect import Dialect
 from cluster.commands.grammar import UnknownVerb
+from cluster.commands.places import PlacesCommand
 from cluster.commands.quantities import is_unit, parse_duration
 from cluster.commands.words import Word, did_you_mean, incomplete_command, invalid_word
 from cluster.commands.zones import Zones
@@ -40,6 +41,7 @@ ALIASES: Final = {
 QUESTION_SEEDS_MIN: Final = 5
 QUESTION_SEEDS_MAX: Final = 50
 _FAULT_DURATION_MAX_US: Final = 60 * SECOND  # in a question, whose branch must fit in the debugger's memory
+_QuestionCommand = model.SetSetting | model.Tune | PlacesCommand | model.Transfer | model.Fault
 _SEEDS_CLAUSE = re.compile(r"\sseeds\s+([0-9]{1,9})\s*\Z", re.IGNORECASE)
 _MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
 
@@ -464,15 +466,19 @@ def _read_what_if(line: WordReader, protocols: ProtocolSet) -> WhatIf:
 
 def _parse_change(text: str, protocols: ProtocolSet) -> Change:
     line = WordReader(text, split_line(text, protocols))
-    expected = "a change, such as 'drop fault', 'fault lasts 100ms', 'drop m906' or 'set pre_vote off'"
+    expected = "a change, such as 'drop fault', 'fault lasts 100ms', 'set pre_vote off' or 'crash leader'"
     if line.remaining_words == ["drop", "fault"]:
         return DropFault(0)
     if line.accept("fault"):
         return _read_resize(line)
-    if command_name(text) in ("drop", "delay", "set", "tune"):
+    if command_name(text) in ("drop", "delay") or (command_name(text) not in _PARSERS and find_leading_verb(text)):
         change = parse_command(text, protocols)
         match change:
-            case Drop() | DropFault() | DelayMessage() | LabCommand(model.SetSetting() | model.Tune(changes=[_, *_])):
+            case LabCommand(model.Tune(changes=())):
+                pass
+            case Drop() | DropFault() | DelayMessage():
+                return change
+            case LabCommand(command) if isinstance(command, _QuestionCommand):
                 return change
     raise invalid_word(line.take(expected), expected)
 

@@ -29,15 +29,18 @@ class LeaderTerm(NamedTuple):
 
 def find_newest_term(trace: RunTrace, until_step: int) -> LeaderTerm | None:
     """Return the highest term that had a leader up to `until_step`. Its `end` is None if it lasted until then."""
-    elections = [
-        (trace.int_value(turn.node, "term", turn.step), turn)
-        for turn in trace.changes_on_all_nodes("role")
-        if turn.step <= until_step and _role_after(turn) == "leader"
-    ]
+    turns = [turn for turn in list_elections(trace) if turn.step <= until_step]
+    elections = [(trace.int_value(turn.node, "term", turn.step), turn) for turn in turns]
     if not elections:
         return None
     term, elected = max(elections, key=lambda election: (election[0], election[1].step))
     return LeaderTerm(elected.node, term, elected, _find_end(trace, elected, until_step))
+
+
+def list_elections(trace: RunTrace) -> list[Turn]:
+    """Return the turns in which a node became leader, oldest first."""
+    turns = [turn for turn in trace.changes_on_all_nodes("role") if _role_after(turn) == "leader"]
+    return sorted(turns, key=lambda turn: turn.step)
 
 
 def _role_after(turn: Turn) -> object:

@@ -21,6 +21,7 @@ from cluster.debugger.claims import FaultStarted
 from cluster.debugger.debugger import NO_PROTOCOL_EVENT_TEXT, CommandResult, NotReached, WriteFile
 from cluster.debugger.gossip.claims import KeyChanged
 from cluster.debugger.raft.descriptions import describe_match_changes
+from cluster.debugger.raft.leader_terms import find_newest_term, list_elections
 from cluster.sim.branches.branch import Branch
 from cluster.sim.debugging.blame import can_blame, find_culprit_step
 from cluster.sim.debugging.branching import BRANCHES_MAX, BranchingDebugger
@@ -39,7 +40,7 @@ from cluster.sim.setup import Setup
 from cluster.sim.slowness.answer import SlowWrite
 from cluster.sim.slowness.drawing import format_slow_write
 from cluster.sim.slowness.explanation import explain_period
-from cluster.sim.slowness.periods import find_first_election, find_period, find_slowest_period
+from cluster.sim.slowness.periods import find_period, find_slowest_period
 from cluster.telemetry.display.check_names import display_check
 from cluster.text.escaping import quote_path
 
@@ -108,16 +109,17 @@ class Debugger(BranchingDebugger[Branch]):
         )
 
     def explain_slowness(self, zone: str = "") -> SlowWrite:
-        """Explain the median write around the current step or, at step 0, of the run's slowest period."""
+        """Explain the median write around the current step or, before any election, of the run's slowest period."""
+        has_begun = find_newest_term(self.run.trace, self.step) is not None
         # A command that the user has just typed takes effect before the next step, but at this step's time.
-        at_us = self.run.at_us(self.step)
-        find = partial(find_period, at_us=at_us) if self.step else find_slowest_period
+        find = partial(find_period, at_us=self.run.at_us(self.step)) if has_begun else find_slowest_period
         period = find(self.run)
         if not period.lacks_clients or has_lab_clients(self.run.setup):
             return explain_period(self.run, period, zone)
-        branch = self._find_branch_with_clients(period.first_step if self.step else find_first_election(self.run))
+        first_election_step = min((turn.step for turn in list_elections(self.run.trace)), default=0)
+        branch = self._find_branch_with_clients(period.first_step if has_begun else first_election_step)
         answer = explain_period(branch, find(branch), zone)
-        note = f"This run's clients rarely write, so the answer is from branch {branch.name}, which adds steady ones."
+        note = f"It is from branch {branch.name}, which adds clients because this run's rarely write."
         return msgspec.structs.replace(answer, notes=(*answer.notes, note))
 
     def _find_branch_with_clients(self, fork_step: int) -> Branch:

@@ -7,6 +7,7 @@ import msgspec
 from cluster.core.types import Micros
 from cluster.sim.questions.measures import Measure
 from cluster.sim.questions.observation import Observation
+from cluster.sim.questions.zone_writes import ZoneWrites
 
 DIFFERS_FROM_LIVE: Final = "differs_from_live"  # the code of a note
 
@@ -29,6 +30,8 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
         startup_us: The part of that fault's duration in which its node starts again.
         seeds: The number of reruns of each side.
         stop_reason: Why the comparison ends early, such as "the faults go on", or "".
+        zones: The median write latency of each zone with clients.
+        are_zones_live: Whether their real latencies were measured in a live lab.
         real: The measures of what really happened, up to `real_end_us`, as far as they are known.
         real_unfinished: The names of those that are only lower bounds.
         is_live: Whether `real` is of a live run. Otherwise it is of `original`.
@@ -47,6 +50,8 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     end_us: Micros
     stop_reason: str
     measures: dict[str, Measure]
+    zones: tuple[ZoneWrites, ...]
+    are_zones_live: bool
     real: dict[str, int]
     real_end_us: Micros
     real_unfinished: tuple[str, ...]

@@ -7,7 +7,7 @@ divisions. With its mirror image, that gives p = 2/252.
 
 from bisect import bisect_left, bisect_right
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from math import comb
 from typing import Final
 
@@ -16,6 +16,7 @@ import msgspec
 from cluster.core.types import MS, Micros, NodeId
 from cluster.sim.branches.safeguards import CHECK_BY_SAFEGUARD
 from cluster.sim.questions.observation import Observation, Period
+from cluster.sim.questions.zone_writes import Median, ZoneWrites, find_typical, is_different, rank
 
 ELECTIONS: Final = "elections"
 TERM: Final = "highest_term"
@@ -138,6 +139,26 @@ def compare_sides(
             changed_unfinished=_list_unfinished(changed, name, end_us),
         )
     return measures
+
+
+def compare_zones(
+    names: Sequence[str], original: Sequence[Observation], changed: Sequence[Observation], real: Mapping[str, Median]
+) -> tuple[ZoneWrites, ...]:
+    """Compare the write latency of each of these zones that has clients on either side."""
+    zones = []
+    for name in names:
+        before, after = (_list_medians(side, name) for side in (original, changed))
+        is_effect = False
+        if before and after and is_different(find_typical(before), find_typical(after)):
+            is_effect = compute_p_value([*map(rank, before)], [*map(rank, after)]) < _P_VALUE_MAX
+        if before or after:
+            known = (real[name],) if name in real else ()
+            zones.append(ZoneWrites(zone=name, real=known, original=before, changed=after, is_effect=is_effect))
+    return tuple(zones)
+
+
+def _list_medians(side: Sequence[Observation], zone: str) -> tuple[Median, ...]:
+    return tuple(seen.write_us[zone] for seen in side) if all(zone in seen.write_us for seen in side) else ()
 
 
 def _list_unfinished(side: Sequence[Observation], name: str, end_us: Micros) -> tuple[int, ...]:

@@ -1,5 +1,6 @@
 """Lists what a reader must know beside an answer, so as not to draw a wrong conclusion from it."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import product
 from typing import Final
@@ -67,6 +68,7 @@ def list_notes(
     if shortest.stop_reason:
         length = format_duration(shortest.end_us - shortest.start_us)
         yield Note("stops_early", f"Only the first {length} are compared: {shortest.stop_reason}.")
+    yield from _name_leader_zones(question, pairs)
     yield from _name_failed_checks(pairs, real, shortest.end_us)
     yield from _explain_late_recovery(pairs[shown])
     yield from _describe_conditions(question, pairs[shown], real)
@@ -109,6 +111,15 @@ def _compare_with_real_run(pairs: Sequence[Pair], shown: int, real: RealRun) -> 
             event = f"an outage of {format_duration(real_us)}" if real_us else "no outage"
             text = f"{subject} had {event}, unlike every rerun of it."
             yield Note("real_run_outside", text, m.OUTAGE, is_warning=True)
+
+
+def _name_leader_zones(question: Question, pairs: Sequence[Pair]) -> Iterator[Note]:
+    """Explain a wide range of write latencies, if chance puts the changed side's last leader in different zones."""
+    zones = question.setup.zones
+    counts = Counter(zones.zone_of(changed.winners[-1]) for _, changed in pairs if changed.winners)
+    if len(counts) > 1:
+        shares = join_words([f"{zone} in {count}" for zone, count in counts.most_common()])
+        yield Note("leader_zones", f"The new leader's zone sets the latency: {shares} reruns.")
 
 
 def _name_failed_checks(pairs: Sequence[Pair], real: RealRun, end_us: Micros) -> Iterator[Note]:

@@ -21,6 +21,7 @@ from cluster.core.types import MS, Micros, NodeId, Role
 from cluster.sim.environment import sample_environment
 from cluster.sim.questions.faults import format_fault, is_new_fault
 from cluster.sim.questions.question import Question
+from cluster.sim.questions.zone_writes import Median, WriteTimer
 from cluster.sim.scripting.overrides import adds_lab_clients
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.workload.clients import PROCESS_STEP, TIMED_OUT, find_client_number
@@ -67,6 +68,7 @@ class Observation(msgspec.Struct, kw_only=True):
         outages: When no leader made progress.
         requests: The number of requests that the clients sent.
         timeouts: The moments at which a request to `node` timed out.
+        write_us: The median write latency of each zone whose clients sent a request, or None if no write succeeded.
         rumor: The time until the first rumor had reached every running node. It can begin before `start_us`.
         suspicions: One period for each observer of the suspected `node`. It can begin before `start_us`.
         elected_at_us, winners: When an election was won, and by which node.
@@ -89,6 +91,7 @@ class Observation(msgspec.Struct, kw_only=True):
     outages: list[Period] = []
     requests: int = 0
     timeouts: list[Period] = []
+    write_us: dict[str, Median] = {}
     rumor: list[Period] = []
     suspicions: list[Period] = []
     elected_at_us: list[Micros] = []
@@ -106,6 +109,7 @@ class Observer:
         self._open_faults: dict[int, Period] = {}
         self._zone_meter = ZoneMeter(find_client_number)
         self._meter = OutageMeter(self._zone_meter.predict_latency_us)
+        self._write_timer = WriteTimer(question.start_us, question.writes_until_us)
         # The rare successes of idle clients would cut an outage of the added ones into pieces, at random.
         has_added_clients = question.adds_clients or adds_lab_clients(question.setup.overrides)
         self._ignored_clients = sample_environment(question.setup).clients if has_added_clients else -1
@@ -162,6 +166,7 @@ class Observer:
             outages[-1] = outages[-1]._replace(end_us=seen.end_us)  # the clients have not stopped trying
         seen.client_outages = clip_periods(outages, seen.start_us, seen.end_us)
         seen.slow = clip_periods(service.slow_periods, seen.start_us, seen.end_us)
+        seen.write_us = self._write_timer.find_medians()
 
     def _stop(self, at_us: Micros, reason: str) -> None:
         if at_us < self._seen.end_us:
@@ -198,6 +203,7 @@ class Observer:
             return
         self._meter.feed(line)
         self._zone_meter.feed(line)
+        self._write_timer.feed(line, self._run.world.zones)
         if line.at_us < self._seen.start_us:
             return
         if line.kind == "invoke":
@@ -214,7 +220,8 @@ class Observer:
             period = Period(event.at_us, self._seen.end_us, text=text)
             self._open_faults[event.id] = period
             subject = self._question.fault
-            is_subject = subject is not None and event.id == subject.id
+            is_added = self._question.adds_fault and event.at_us == self._seen.start_us
+            is_subject = is_added or (subject is not None and event.id == subject.id)
             (self._seen.fault if is_subject else self._seen.other_faults).append(period)
 
     def _on_process(self, event: ProcessChanged) -> None:

@@ -19,6 +19,8 @@ from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 
 # After a fault, this many election timeouts are enough for an election with split votes.
 _SETTLE_TIMEOUTS: Final = 4
+# Far apart, an election and a client's search for the winner take a few writes' time. The rest gives a median.
+_SETTLE_WRITES: Final = 12
 # With a fanout of 1, a rumor reaches 20 nodes in about half as many rounds.
 _RUMOR_ROUNDS: Final = 8
 # A fault without a duration lasts for minutes. If the run ends much earlier than a fault, so does the period.
@@ -42,11 +44,12 @@ class Timing(NamedTuple):
     rumor_us: Micros
 
 
-def estimate_timing(before: Policy, after: Policy) -> Timing:
-    """Return the timing for a change from one policy to another."""
+def estimate_timing(before: Policy, after: Policy, allowance_us: Micros) -> Timing:
+    """Return the timing for a change from one policy to another. Distance adds up to `allowance_us` to a write."""
     # Waiting for several of the changed timeouts would make a question about a timeout of 10 s take minutes.
     longest_us = max(before.raft.election_max_us, after.raft.election_max_us)
     settle_us = longest_us + (_SETTLE_TIMEOUTS - 1) * before.raft.election_max_us
+    settle_us = max(settle_us, _SETTLE_WRITES * allowance_us)
     return Timing(settle_us, _RUMOR_ROUNDS * max(before.gossip.interval_us, after.gossip.interval_us))
 
 

@@ -6,19 +6,23 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from cluster.commands import model
+from cluster.commands import display_command, model
+from cluster.commands.places import PlacesCommand
 from cluster.commands.script import parse_script
 from cluster.commands.settings import SAFEGUARDS, format_setting, with_setting
+from cluster.commands.targets import find_zone_name
 from cluster.commands.tuning import with_tuning
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, SECOND, Micros
 from cluster.debugger.debug_commands import Change, DelayMessage, Drop, DropFault, LabCommand, ResizeFault
+from cluster.debugger.raft.leader_terms import list_elections
 from cluster.scripts.schedule import executed_command
 from cluster.sim.branches.branch import Branch
 from cluster.sim.environment import sample_environment
 from cluster.sim.questions.faults import EVENT_NOUNS, RunFault, find_fault, list_faults
 from cluster.sim.questions.period import Rumor, estimate_timing, extend_period, find_rumor, find_settled_time
+from cluster.sim.scripting.no_effect import explain_no_effect
 from cluster.sim.scripting.overrides import (
     AddLabClients,
     Override,
@@ -42,6 +46,10 @@ _REQUEST_GAP_MAX_US: Final[Micros] = 50 * MS
 _MEAN_THINK_FACTOR: Final = 4  # think times have a long tail, so their mean is about this many times the typical one
 # An idle leader makes progress once in each heartbeat interval, so only a gap of two is a lack of progress.
 _STALL_HEARTBEATS: Final = 2
+_NEW_FAULT_MAX_US: Final[Micros] = 20 * SECOND  # of a longer one, only the beginning is compared
+_FIRST_LEADER_US: Final[Micros] = SECOND  # by then, every follower and most clients have found the first leader
+_STEPS_PER_SEARCH: Final = 1_000
+_Setting = model.SetSetting | model.Tune | PlacesCommand
 _TUNING_PHRASES = {
     "detector": "the {} detector",
     "threshold": "a φ threshold of {}",
@@ -57,12 +65,15 @@ class Question(msgspec.Struct, frozen=True, kw_only=True):
         premise: The change in words, such as "without pre-vote".
         change: The override that only the changed side has.
         changes_duration: Whether that override gives the fault another duration.
+        is_forecast: Whether the change is a transfer, a new fault or the like, which begins at the current step.
+        adds_fault: Whether it is a new fault, which begins at `start_us`.
         is_in_force: Whether it is a setting that the run already has.
         earlier: The overrides up to `fork_step`.
         later: The other overrides, rewritten to apply to any rerun.
         adds_clients: Whether the reruns get the clients of a live lab, because the run's own send too little.
         startup_us: The part of the fault's duration in which its node starts again.
         start_us, end_us: The period to compare.
+        writes_until_us: The end of the part of that period in which the zones' writes are timed.
         differs_from_us: The time before which the change cannot matter.
         stop_reason: Why `end_us` is early, or "".
         stall_min_us: The shortest lack of progress that counts, on both sides.
@@ -72,6 +83,8 @@ class Question(msgspec.Struct, frozen=True, kw_only=True):
     premise: str
     change: str
     changes_duration: bool
+    is_forecast: bool
+    adds_fault: bool
     is_in_force: bool
     fault: RunFault | None
     fork_step: int
@@ -82,6 +95,7 @@ class Question(msgspec.Struct, frozen=True, kw_only=True):
     startup_us: Micros
     start_us: Micros
     end_us: Micros
+    writes_until_us: Micros
     differs_from_us: Micros
     stop_reason: str
     stall_min_us: Micros
@@ -101,6 +115,7 @@ class _Subject(NamedTuple):
     at_us: Micros
     fault: RunFault | None = None
     is_message: bool = False
+    is_forecast: bool = False
 
 
 def build_question(branch: Branch, step: int, change: Change, seeds: int = 0) -> Question:
@@ -110,10 +125,20 @@ def build_question(branch: Branch, step: int, change: Change, seeds: int = 0) ->
     premise = describe_change(branch, change, fault)
     before = branch.policy_at(subject.step - 1)
     after = _apply_setting(before, change)
-    timing = estimate_timing(before, after)
+    timing = estimate_timing(before, after, _find_allowance_us(branch, subject, change))
+    fork_step = _choose_fork_step(branch, subject)
+    is_in_force = isinstance(change, LabCommand) and _is_in_force(branch, fork_step, change.command, after == before)
     startup_us = 0 if fault is None else find_startup_us(branch.setup, fault)
 
-    end_us = subject.at_us + timing.settle_us
+    action: OverrideAction | None = None
+    fault_us = 0 if fault is None else fault.duration_us
+    if isinstance(change, LabCommand) and isinstance(change.command, model.Fault):
+        # It begins a little later, so that it meets other election timers in each rerun.
+        action = RunLater(_LEAD_HEARTBEATS * before.raft.heartbeat_us, change.command)
+        subject = subject._replace(at_us=subject.at_us + action.delay_us)
+        fault_us = min(change.command.for_us, _NEW_FAULT_MAX_US)
+
+    end_us = subject.at_us + fault_us + timing.settle_us
     differs_from_us = subject.at_us
     if fault is not None:
         end_us = find_settled_time(branch, fault, timing)
@@ -128,7 +153,6 @@ def build_question(branch: Branch, step: int, change: Change, seeds: int = 0) ->
     end_us, is_complete = extend_period(branch, subject.step, end_us, timing)
     stop_reason = "" if is_complete else "the faults go on"
 
-    fork_step = _choose_fork_step(branch, subject)
     later, lost_at_us = _carry_over(branch, fork_step)
     if lost_at_us is not None and lost_at_us < end_us:
         end_us = max(subject.at_us, lost_at_us)
@@ -136,9 +160,11 @@ def build_question(branch: Branch, step: int, change: Change, seeds: int = 0) ->
     return Question(
         setup=branch.setup,
         premise=premise,
-        change=format_override(Override(fork_step + 1, change)),
+        change=format_override(Override(fork_step + 1, action or change)),
         changes_duration=isinstance(change, ResizeFault),
-        is_in_force=isinstance(change, LabCommand) and after == before,
+        is_forecast=subject.is_forecast,
+        adds_fault=action is not None,
+        is_in_force=is_in_force,
         fault=fault,
         fork_step=fork_step,
         fork_us=branch.at_us(fork_step),
@@ -148,6 +174,8 @@ def build_question(branch: Branch, step: int, change: Change, seeds: int = 0) ->
         startup_us=startup_us,
         start_us=subject.at_us,
         end_us=end_us,
+        # The writes after a fault would hide those during it, if it is long enough to have any after its election.
+        writes_until_us=min(end_us, subject.at_us + fault_us) if 2 * fault_us >= timing.settle_us else end_us,
         differs_from_us=differs_from_us,
         stop_reason=stop_reason,
         stall_min_us=_STALL_HEARTBEATS * max(before.raft.heartbeat_us, after.raft.heartbeat_us),
@@ -187,7 +215,11 @@ def _find_subject(branch: Branch, step: int, change: Change) -> _Subject:
         delivery_step = _find_delivery(branch, change.message_id)
         return _Subject(delivery_step, branch.at_us(delivery_step), is_message=True)
     if isinstance(change, LabCommand):
-        fault = find_fault(branch, step)
+        is_setting = isinstance(change.command, model.SetSetting | model.Tune | model.SetAtNodes | model.SetRoundTrip)
+        fault = find_current_fault(branch, step) if is_setting else None
+        if fault is None and not _is_shared_setting(change.command):
+            step = wait_for_first_leader(branch, step)
+            return _Subject(step + 1, branch.at_us(step), is_forecast=True)
         rumor = find_rumor(branch, step)
         if rumor is not None and (fault is None or _is_about_rumor(branch, change, rumor, fault)):
             return _Subject(rumor.step, rumor.at_us)
@@ -198,6 +230,52 @@ def _find_subject(branch: Branch, step: int, change: Change) -> _Subject:
     if isinstance(change, ResizeFault) and fault.kind == "wipe":
         raise UsageError(f"fault #{fault.id} ({fault.text}) has no duration: try 'what if drop fault'")
     return _Subject(fault.step, fault.at_us, fault)
+
+
+def find_current_fault(branch: Branch, step: int) -> RunFault | None:
+    """Return the fault that a setting is asked about. With zones, the present matters more than a long past fault."""
+    fault = find_fault(branch, step)
+    if fault is None or not branch.setup.zones:
+        return fault
+    policy = branch.policy_at(min(step, branch.steps_available))
+    is_past = fault.end_us + estimate_timing(policy, policy, 0).settle_us < branch.at_us(step)
+    return None if is_past and (branch.end_us is None or branch.at_us(step) < branch.end_us) else fault
+
+
+def _is_shared_setting(command: model.Command) -> bool:
+    return isinstance(command, model.SetSetting | model.Tune)
+
+
+def wait_for_first_leader(branch: Branch, step: int) -> int:
+    """Return `step` or, if the cluster has had no leader by then, a step soon after its first election."""
+    while not (elections := list_elections(branch.trace)) and not branch.over:
+        branch.advance_to(branch.steps_available + _STEPS_PER_SEARCH)
+    if not elections or elections[0].step <= step:
+        return step
+    elected = elections[0]
+    settled_step = branch.step_at(elected.at_us + _FIRST_LEADER_US) or elected.step
+    is_running = branch.end_us is None or branch.at_us(settled_step) < branch.end_us
+    return settled_step if is_running else elected.step
+
+
+def _find_allowance_us(branch: Branch, subject: _Subject, change: Change) -> Micros:
+    """Return the most that distance adds to a write on either side."""
+    zones = branch.trace.places_at(subject.step).zones
+    if isinstance(change, LabCommand) and isinstance(change.command, model.SetRoundTrip):
+        return max(zones.request_allowance_us, zones.with_round_trip(change.command.round_trip).request_allowance_us)
+    return zones.request_allowance_us
+
+
+def _is_in_force(branch: Branch, fork_step: int, command: model.Command, has_same_policy: bool) -> bool:
+    """Return whether the run has this setting already. Raise `UsageError` if another command would have no effect."""
+    if _is_shared_setting(command):
+        return has_same_policy
+    if isinstance(command, model.Skew | model.Drift) and sample_environment(branch.setup).lease_reads:
+        raise UsageError(f"{command.verb} cannot start mid-run because this run uses lease reads")
+    no_effect = explain_no_effect(branch.world_at(fork_step), command)
+    if no_effect is not None and not isinstance(command, PlacesCommand):
+        raise UsageError(no_effect.describe())
+    return no_effect is not None
 
 
 def _is_about_rumor(branch: Branch, change: Change, rumor: Rumor, fault: RunFault) -> bool:
@@ -212,7 +290,9 @@ def _apply_setting(policy: Policy, change: Change) -> Policy:
     match change:
         case LabCommand(model.Tune(changes=changes)):
             return with_tuning(policy, changes)
-        case LabCommand(model.SetSetting(setting=setting, value=value)):
+        case LabCommand(
+            model.SetSetting(setting=setting, value=value) | model.SetAtNodes(setting=setting, value=value)
+        ):
             return with_setting(policy, setting, value)
     return policy
 
@@ -222,6 +302,8 @@ def _choose_fork_step(branch: Branch, subject: _Subject) -> int:
     last_step = subject.step - 1
     if subject.is_message:
         return last_step  # in another run, the message would not exist
+    if subject.is_forecast:
+        return last_step
     lead_us = _LEAD_HEARTBEATS * branch.policy_at(last_step).raft.heartbeat_us
     fork_step = min(last_step, max(0, branch.step_at(max(branch.at_us(0), subject.at_us - lead_us)) or 0))
     for node in branch.nodes:
@@ -252,6 +334,8 @@ def _has_sparse_clients(setup: Setup) -> bool:
         has_steady_writer = isinstance(command, model.Expect) and command.condition == "writes"
         if has_steady_writer or isinstance(command, model.Workload):
             return False
+    if setup.zones:
+        return not has_lab_clients(setup)  # a zone's only client may never write
     environment = sample_environment(setup)
     return _MEAN_THINK_FACTOR * environment.think_us > environment.clients * _REQUEST_GAP_MAX_US
 
@@ -281,7 +365,7 @@ def _carry_over(branch: Branch, fork_step: int) -> tuple[tuple[str, ...], Micros
         is_at_fork = override.before == fork_step + 1
         action = override.action
         match action:
-            case LabCommand(model.SetSetting() | model.Tune()) if is_at_fork:
+            case LabCommand(command) if is_at_fork and isinstance(command, _Setting):
                 pass  # it must precede the question's own setting
             case LabCommand(command):
                 action = RunLater(wait_us, command)
@@ -301,7 +385,11 @@ def _carry_over(branch: Branch, fork_step: int) -> tuple[tuple[str, ...], Micros
 def describe_change(branch: Branch, change: Change, fault: RunFault | None) -> str:
     """Return the words that begin the answer, such as "with a pause of 100 ms"."""
     if isinstance(change, LabCommand):
-        return _describe_setting(change.command)
+        return (
+            _describe_setting(change.command)
+            if _is_shared_setting(change.command)
+            else _describe_command(change.command)
+        )
     if isinstance(change, Drop | DelayMessage):
         message = branch.trace.find_message(change.message_id)
         assert message is not None, "the message has been delivered"
@@ -321,10 +409,29 @@ def _describe_setting(command: model.Command) -> str:
     if isinstance(command, model.Tune):
         phrases = [_TUNING_PHRASES.get(name, name + " {}").format(value) for name, value in command.changes]
         return f"with {join_words(phrases)}"
-    assert isinstance(command, model.SetSetting), "a question takes no other lab command"
+    assert isinstance(command, model.SetSetting), "the setting is shared"
     if command.setting not in SAFEGUARDS:
         return f"with {command.setting} {command.value}"
     # The user may have typed a synonym, such as "no".
     value = format_setting(with_setting(Policy(), command.setting, command.value), command.setting)
     preposition = "with" if value == "on" else "without"
     return f"{preposition} {command.setting.replace('_', '-')}"
+
+
+def _describe_command(command: model.Command) -> str:
+    text = display_command(command.canonical())
+    match command:
+        case model.SetRoundTrip(round_trip=trip):
+            duration = format_precise_duration(trip.duration_us)
+            return f"with a round trip of {duration} between {trip.first} and {trip.second}"
+        case model.PlaceClients(zones=names):
+            return f"with the clients in {join_words(names)}"
+        case model.SetAtNodes():
+            return f"with {text.removeprefix('set ')}"
+        case model.Transfer(targets=(target,)):
+            zone = find_zone_name(target)
+            return f"with the leader in {zone}" if zone else f"with {target} as the leader"
+        case model.Crash(targets=targets, for_us=0) | model.Isolate(targets=targets, for_us=0):
+            names = join_words([find_zone_name(target) or target for target in targets])
+            return f"with {names} {'down' if isinstance(command, model.Crash) else 'cut off'}"
+    return f"with '{text}'"

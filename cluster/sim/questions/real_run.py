@@ -6,6 +6,7 @@ from cluster.core.types import MS, Micros, NodeId
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.observation import Observation, Period, clip_periods
 from cluster.sim.questions.question import Question
+from cluster.sim.questions.zone_writes import Median
 from cluster.sim.reenactment_plan import LiveOutcome
 
 # A lab reports a gap only when it can tell an outage from slowness, which takes up to this long.
@@ -33,7 +34,7 @@ def find_real_run(question: Question, actual: Observation, end_us: Micros) -> Re
     plan = question.setup.reenactment
     live = None if plan is None else plan.live
     # A branch has left the live run behind, and so has a fault that the simulation began later than the live run did.
-    if question.setup.overrides or is_moved(question):
+    if question.setup.overrides or is_moved(question) or question.is_forecast:
         live = None
     if plan is not None and live is not None and plan.steered_until_us > question.start_us:
         seen = _observe_live_run(live, question.start_us, min(end_us, plan.steered_until_us))
@@ -58,6 +59,16 @@ def find_real_run(question: Question, actual: Observation, end_us: Micros) -> Re
         winners=m.list_winners(seen, end_us),
         failed_checks=m.list_failed_checks(seen, end_us),
     )
+
+
+def find_live_writes(question: Question) -> dict[str, Median]:
+    """Return the write latencies that the live lab measured at the end of the timed part, or last before it."""
+    plan = question.setup.reenactment
+    if plan is None or plan.live is None or question.setup.overrides:
+        return {}
+    at_us = question.start_us if question.is_forecast else question.writes_until_us
+    latencies = {zone: plan.live.find_write_us(zone, at_us) for zone in question.setup.zones.names}
+    return {zone: latency_us for zone, latency_us in latencies.items() if latency_us is not None}
 
 
 def is_moved(question: Question) -> bool:

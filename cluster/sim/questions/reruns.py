@@ -11,12 +11,12 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.debugger.debug_commands import QUESTION_SEEDS_MIN
 from cluster.sim.questions.answer import Answer
-from cluster.sim.questions.measures import compare_sides
+from cluster.sim.questions.measures import compare_sides, compare_zones
 from cluster.sim.questions.notes import list_notes
 from cluster.sim.questions.observation import Observation, Observer
 from cluster.sim.questions.pair import choose_pair
 from cluster.sim.questions.question import Question
-from cluster.sim.questions.real_run import find_real_run
+from cluster.sim.questions.real_run import find_live_writes, find_real_run
 from cluster.sim.questions.sentence import build_sentence
 from cluster.sim.scripting.overrides import AddLabClients, Prolong, Reseed
 from cluster.text.durations import format_duration
@@ -54,8 +54,14 @@ def answer_question(
     pairs = list(zip(original, changed, strict=True))
     shown = choose_pair(pairs, measures, real)
     shared = _list_shared_overrides(question, shown)
+    live_writes = find_live_writes(question)
+    # The run's own clients are not those of the reruns.
+    real_writes = live_writes or ({} if question.adds_clients else actual.write_us)
+    zones = compare_zones(question.setup.zones.names, original, changed, real_writes)
     return Answer(
-        sentence=build_sentence(question.premise, measures, shown, pairs, real=real.values, shortest=shortest),
+        sentence=build_sentence(
+            question.premise, measures, shown, pairs, real=real.values, shortest=shortest, zones=zones
+        ),
         notes=tuple(list_notes(question, pairs, measures, shown, real, shortest)),
         premise=question.premise,
         fault=question.fault.text if question.fault else "",
@@ -65,6 +71,8 @@ def answer_question(
         end_us=shortest.end_us,
         stop_reason=shortest.stop_reason,
         measures=measures,
+        zones=zones,
+        are_zones_live=bool(live_writes),
         real=real.values,
         real_end_us=real.end_us,
         real_unfinished=real.unfinished,

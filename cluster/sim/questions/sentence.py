@@ -1,4 +1,4 @@
-"""Words the answer to a question as one sentence.
+"""Words the answer to a question as one sentence, after one about the zones' write latency if that changes.
 
 It names the most important effects and, if there is room, says whether there is an election.
 Words such as "no" and "still" are used only if they are true of every rerun. Its times are those of the two lanes, so
@@ -7,12 +7,15 @@ that a reader finds them in the chart.
 
 from collections.abc import Sequence
 
+from cluster.core.types import Micros
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.measures import Measure, count_runs, median
 from cluster.sim.questions.observation import Observation
 from cluster.sim.questions.pair import Pair, shows_effect
+from cluster.sim.questions.zone_writes import ZoneWrites, find_typical, format_medians
 from cluster.telemetry.display.check_names import display_check
 from cluster.text.durations import format_duration
+from cluster.text.phrases import join_words
 
 _CLAUSES_MAX = 3  # fits three lines of 80 columns; the table below the sentence has every effect
 # For each time: the words before it, the words if it occurs in some reruns, and the clause if it occurs in none.
@@ -34,18 +37,37 @@ def build_sentence(
     *,
     real: dict[str, int],
     shortest: Observation,
+    zones: Sequence[ZoneWrites] = (),
 ) -> str:
     """Build the sentence. The chart draws the pair at `shown`, and the comparison stops at the end of `shortest`."""
     opening = premise[0].upper() + premise[1:]
     changed = [seen for _, seen in pairs]
     effects = m.list_effects(measures)
     elections = _describe_elections(measures[m.ELECTIONS], changed, has_real_election=real[m.ELECTIONS] > 0)
+    latency = _describe_writes(zones)
+    if latency and not effects:
+        return f"{opening}, {latency}."
     if not effects:
-        sameness = _describe_sameness(measures, pairs)
+        sameness = _describe_sameness(measures, pairs, zones)
         if shortest.stop_reason:
             sameness += f" in the first {format_duration(shortest.end_us - shortest.start_us)}"
         return f"{opening}, {sameness}: {_describe_unchanged_subject(measures, shown, elections)}."
 
+    clauses = _list_clauses(measures, shown, changed, elections, shortest.end_us)
+    if latency:
+        others = ", and ".join(clauses[: _CLAUSES_MAX - 1])
+        return f"{opening}, {latency}. {others[0].upper()}{others[1:]}."
+    *first, last = clauses[:_CLAUSES_MAX]
+    if first:
+        last = f"and {last}"
+    return ", ".join([opening, *first, last]) + "."
+
+
+def _list_clauses(
+    measures: dict[str, Measure], shown: int, changed: Sequence[Observation], elections: str, end_us: Micros
+) -> list[str]:
+    """Describe the effects, the most important first. `elections` is the clause about them."""
+    effects = m.list_effects(measures)
     names = [name for name in _ORDER if name in effects]
     has_elections = any(measures[m.ELECTIONS].original + measures[m.ELECTIONS].changed)
     if m.ELECTIONS not in names and len(names) < _CLAUSES_MAX and (has_elections or m.RUMOR not in names):
@@ -60,20 +82,38 @@ def build_sentence(
         if name == m.ELECTIONS:
             clauses.append(elections)
         elif name == m.VIOLATIONS:
-            checks = sorted({check for seen in changed for check in m.list_failed_checks(seen, shortest.end_us)})
+            checks = sorted({check for seen in changed for check in m.list_failed_checks(seen, end_us)})
             clauses.append(_describe_violations(measures[name], checks))
         else:
             clauses.append(_describe_effect(name, measures[name], shown))
     has_both = names[:2] == [m.ELECTIONS, m.OUTAGE] and (m.ELECTIONS in effects or not has_elections)
     if has_both and not any(measures[m.ELECTIONS].changed + measures[m.OUTAGE].changed):
         clauses[:2] = [f"{elections} and no outage"]
-    *first, last = clauses[:_CLAUSES_MAX]
-    if first:
-        last = f"and {last}"
-    return ", ".join([opening, *first, last]) + "."
+    return clauses
 
 
-def _describe_sameness(measures: dict[str, Measure], pairs: Sequence[Pair]) -> str:
+def _describe_writes(zones: Sequence[ZoneWrites]) -> str:
+    """Return a clause with each zone's median write latency, or "" if the change affects none and moves no clients."""
+    if not any(zone.is_effect or bool(zone.original) != bool(zone.changed) for zone in zones):
+        return ""
+    unserved = [zone.zone for zone in zones if zone.changed and find_typical(zone.changed) is None]
+    times = [_describe_zone(zone) for zone in zones if zone.changed and zone.zone not in unserved]
+    clauses = [f"clients in {join_words(unserved)} get no service"] if unserved else []
+    if times:
+        clauses.append(f"a write takes {join_words(times)}")
+    return ", and ".join(clauses)
+
+
+def _describe_zone(zone: ZoneWrites) -> str:
+    after = f"{format_medians(zone.changed)} from {zone.zone}"
+    if not zone.original:
+        return after
+    return f"{after} (was {format_medians(zone.original)})" if zone.may_differ else f"{after} (as before)"
+
+
+def _describe_sameness(measures: dict[str, Measure], pairs: Sequence[Pair], zones: Sequence[ZoneWrites]) -> str:
+    if any(zone.original != zone.changed for zone in zones):
+        return "nothing clearly changes"
     if any(measure.original != measure.changed for name, measure in measures.items() if name != m.NO_PROGRESS):
         return "nothing clearly changes"
     # The table counts suspicions, but the chart also shows how long they last.

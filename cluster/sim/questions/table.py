@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.answer import Answer
 from cluster.sim.questions.measures import Measure
+from cluster.sim.questions.zone_writes import ZoneWrites, format_medians
 from cluster.text.durations import format_duration
 
 Row = list[tuple[str, str]]  # each is a text and the name of its style
@@ -31,7 +32,8 @@ _LABELS = {
 
 def draw_table(answer: Answer, width: int) -> list[Row]:
     real_title = "live" if answer.is_live else "this run"
-    table = [([f"{answer.seeds} RERUNS EACH", real_title, "as it was", "what if", ""], "axis")]
+    table = _list_zone_rows(answer)
+    table.append(([f"{answer.seeds} RERUNS EACH", real_title, "as it was", "what if", ""], "axis"))
     for name in _LABELS:
         if _is_listed(name, answer):
             measure = answer.measures[name]
@@ -39,6 +41,23 @@ def draw_table(answer: Answer, width: int) -> list[Row]:
     widths = [max(map(len, column)) for column in zip(*(cells for cells, _ in table), strict=True)]
     gap = " " * max(1, min(_GAP_MAX, (width - sum(widths)) // (len(widths) - 1)))
     return [[(gap.join(map(str.ljust, cells, widths, strict=True)).rstrip(), style)] for cells, style in table]
+
+
+def _list_zone_rows(answer: Answer) -> list[tuple[list[str], str]]:
+    if not answer.zones:
+        return []
+    rows = [(["MEDIAN WRITE", "live" if answer.are_zones_live else "this run", "as it was", "what if", ""], "axis")]
+    for zone in answer.zones:
+        real = format_medians(zone.real) if zone.real else _UNKNOWN
+        cells = [f"  from {zone.zone}", real, format_medians(zone.original), format_medians(zone.changed)]
+        rows.append(([*cells, _judge_zone(zone)], "title" if zone.is_effect else "text"))
+    return rows
+
+
+def _judge_zone(zone: ZoneWrites) -> str:
+    if zone.is_effect:
+        return "an effect"
+    return "in some reruns" if zone.may_differ else ""
 
 
 def _is_listed(name: str, answer: Answer) -> bool:

@@ -79,13 +79,17 @@ class Shares(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ZoneLatency(msgspec.Struct, frozen=True):
-    """The writes that a zone's clients began in the period. `median_us` is None if none was acknowledged."""
+    """The writes that a zone's clients began in the period. `median_us` is None if none was acknowledged.
+
+    `live_us` is the median that the live lab measured, if the run is its re-enactment.
+    """
 
     zone: str
     acknowledged: int
     failed: int
     median_us: Micros | None
     slowest_us: Micros | None
+    live_us: Micros | None
 
 
 class Suggestion(msgspec.Struct, frozen=True):
@@ -103,7 +107,6 @@ class SlowWrite(msgspec.Struct, frozen=True, kw_only=True):
         start_us, end_us: The period.
         completed_by: The voter that completed the quorum, or "" if no single one did.
         fault_texts: The command of each fault that the answer mentions.
-        live_us: The median write latency that the live lab measured in this zone, if the run is its re-enactment.
     """
 
     sentence: str = ""
@@ -125,7 +128,6 @@ class SlowWrite(msgspec.Struct, frozen=True, kw_only=True):
     zones: tuple[ZoneLatency, ...]
     fault_texts: dict[int, str]
     suggestions: tuple[Suggestion, ...]
-    live_us: Micros | None = None
 
     @property
     def latency(self) -> ZoneLatency:

@@ -8,6 +8,8 @@ from collections.abc import Iterator, Sequence
 from itertools import chain, pairwise, takewhile
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from cluster.core.kv.ops import READS
 from cluster.core.raft.wire_text import NOT_LEADER
 from cluster.core.types import SECOND, Micros, NodeId
@@ -173,7 +175,8 @@ class PathFinder:
         return [
             self._build_resend(node, self._appended.at_us, request.sent),
             self._build_trip(PartKind.REPLICATION, request.sent, received),
-            self._build_disk_part(received, stored),
+            # The diagram has no row for a disk write, so it shows the response that waited for this one.
+            replace(self._build_disk_part(received, stored), step=confirmed.step, message_id=response.sent.number),
             self._build_resend(node, stored.at_us, response.sent),
             self._build_trip(PartKind.ACKNOWLEDGEMENT, response.sent, confirmed),
         ]

@@ -10,7 +10,7 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.sim.questions.table import Row
 from cluster.sim.slowness.answer import Part, PartKind, SlowWrite, Suggestion, Voter, ZoneLatency
 from cluster.sim.slowness.sentence import format_ms, round_for_display
-from cluster.text.phrases import format_count
+from cluster.text.phrases import format_count, shorten
 
 _TEXT_WIDTH: Final = 78
 _BAR_WIDTH_MIN: Final = 10
@@ -59,7 +59,8 @@ def draw_parts(answer: SlowWrite, width: int, selected: int | None = None) -> li
     text_width = len(texts[0]) + 4
     cell_count = max(_BAR_WIDTH_MIN, width - text_width)
 
-    rows: list[Row] = [[("CRITICAL PATH".ljust(text_width), "axis"), (_draw_axis(total_us, cell_count), "axis")]]
+    heading = shorten(f"CRITICAL PATH  {answer.operation}", text_width - 2).ljust(text_width)
+    rows: list[Row] = [[(heading, "axis"), (_draw_axis(total_us, cell_count), "axis")]]
     for position, (part, end_us) in enumerate(zip(answer.parts, ends_us, strict=True)):
         style = "warn" if _list_named_faults(answer, [part]) else "text"
         text = (f"▸ {texts[position]} ", "title+selected") if position == selected else (f"  {texts[position]} ", style)
@@ -176,7 +177,7 @@ def describe_sample(answer: SlowWrite) -> str:
     """Say which write is explained, and how it compares with the others of its zone."""
     latency = answer.latency
     period = f"{answer.start_us / SECOND:.1f}–{answer.end_us / SECOND:.1f} s"
-    text = f"Shown: {answer.operation}, the median of {format_count(latency.acknowledged, 'write')} in {period}."
+    text = f"This is the median of {format_count(latency.acknowledged, 'write')} in {period}."
     text += f" Slowest: {format_ms(latency.slowest_us or 0, answer.total_us)}."
     return f"{text} Failed: {latency.failed}." if latency.failed else text
 
@@ -186,12 +187,15 @@ def draw_alternatives(answer: SlowWrite, selected: int | None = None) -> list[Ro
     if not answer.zone and not answer.suggestions:
         return []
     heading = ["MEDIAN WRITE", *(f"from {each.zone}" if each.zone else "" for each in answer.zones)]
-    now = ["  now", *(_format_median(answer, each) for each in answer.zones)]
+    now = [["  now", *(_format_median(answer, each) for each in answer.zones)]]
+    if any(each.live_us is not None for each in answer.zones):
+        now[0][0] = "  simulated"
+        now.insert(0, ["  measured live", *(_format_known(answer, each.live_us) for each in answer.zones)])
     predictions = []
     for position, suggestion in enumerate(answer.suggestions):
         mark = "▸" if position == selected else " "
         predictions.append([f"{mark} {suggestion.command}", *_list_predictions(answer, suggestion)])
-    name_width, *widths = (max(map(len, column)) for column in zip(heading, now, *predictions, strict=True))
+    name_width, *widths = (max(map(len, column)) for column in zip(heading, *now, *predictions, strict=True))
 
     def draw(cells: list[str], name_style: str, style: str) -> Row:
         row = [(cells[0].ljust(name_width), name_style)]
@@ -199,7 +203,7 @@ def draw_alternatives(answer: SlowWrite, selected: int | None = None) -> list[Ro
             row.append((f"   {cell:>{width}}", "title" if each.zone == answer.zone else style))
         return row
 
-    rows = [draw(heading, "axis", "axis"), draw(now, "text", "text")]
+    rows = [draw(heading, "axis", "axis"), *(draw(cells, "text", "text") for cells in now)]
     for position, cells in enumerate(predictions):
         rows.append(draw(cells, "title+selected" if position == selected else "text", "text"))
         if answer.suggestions[position].predicted_us:
@@ -214,5 +218,8 @@ def _format_median(answer: SlowWrite, latency: ZoneLatency) -> str:
 
 
 def _list_predictions(answer: SlowWrite, suggestion: Suggestion) -> list[str]:
-    times_us = [suggestion.predicted_us.get(each.zone) for each in answer.zones]
-    return ["?" if time_us is None else format_ms(time_us, answer.total_us) for time_us in times_us]
+    return [_format_known(answer, suggestion.predicted_us.get(each.zone)) for each in answer.zones]
+
+
+def _format_known(answer: SlowWrite, time_us: Micros | None) -> str:
+    return "?" if time_us is None else format_ms(time_us, answer.total_us)

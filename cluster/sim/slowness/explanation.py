@@ -55,11 +55,24 @@ def explain_period(branch: Branch, period: Period, zone: str = "") -> SlowWrite:
         quorum=majority(len(path.voter_sets[0])),
         completed_by=path.completed_by,
         voters=path.voters,
-        zones=tuple(_measure_zone(period, name) for name in period.zones),
+        zones=tuple(_measure_zone(branch, period, name) for name in period.zones),
         fault_texts={number: faults[number].text for number in sorted(mentioned)},
         suggestions=tuple(suggestions[:_SUGGESTIONS_MAX]),
     )
-    return replace(answer, sentence=build_sentence(answer, zones))
+    return replace(answer, sentence=build_sentence(answer, zones), notes=_list_warnings(branch))
+
+
+def _find_live_us(branch: Branch, period: Period, zone: str) -> Micros | None:
+    """Return the median that the live lab measured at the end of the period, if the branch repeats that."""
+    plan = branch.setup.reenactment
+    if plan is None or plan.live is None or branch.setup.overrides or period.start_us >= plan.steered_until_us:
+        return None
+    return plan.live.find_write_us(zone, period.end_us)
+
+
+def _list_warnings(branch: Branch) -> tuple[str, ...]:
+    plan = branch.setup.reenactment
+    return () if plan is None or plan.is_faithful else (" ".join(plan.fidelity[:2]),)
 
 
 def _describe_missing_writes(period: Period, zone: str) -> str:
@@ -72,13 +85,14 @@ def _describe_missing_writes(period: Period, zone: str) -> str:
     return f"no write{origin} began {when}: go to another step"
 
 
-def _measure_zone(period: Period, zone: str) -> ZoneLatency:
+def _measure_zone(branch: Branch, period: Period, zone: str) -> ZoneLatency:
     acknowledged = period.list_acknowledged(zone)
     failed = len(period.zones[zone]) - len(acknowledged)
     if not acknowledged:
-        return ZoneLatency(zone, 0, failed, None, None)
+        return ZoneLatency(zone, 0, failed, None, None, None)
     median_us = measure_latency_us(period.find_medians()[zone])
-    return ZoneLatency(zone, len(acknowledged), failed, median_us, measure_latency_us(acknowledged[-1]))
+    slowest_us = measure_latency_us(acknowledged[-1])
+    return ZoneLatency(zone, len(acknowledged), failed, median_us, slowest_us, _find_live_us(branch, period, zone))
 
 
 def _suggest_dropping(

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from cluster.core.kv.ops import Cas, Put
 from cluster.core.raft.wire_text import NOT_LEADER
 from cluster.core.types import SECOND, Micros
+from cluster.debugger.raft.leader_terms import list_elections
 from cluster.sim.branches.branch import Branch
 from cluster.sim.client_log import LoggedOperation
 from cluster.telemetry.events import FaultBegan, FaultEnded, PlacesChanged
@@ -90,11 +91,6 @@ def find_slowest_period(branch: Branch) -> Period:
     return max(_list_periods(branch, 0, branch.at_us(branch.steps_available)), key=rank)
 
 
-def find_first_election(branch: Branch) -> int:
-    """Return the step of the first election that has been simulated, or 0."""
-    return min((change.step for change in _list_changes(branch) if change.is_election), default=0)
-
-
 def _list_periods(branch: Branch, since_us: Micros, until_us: Micros) -> list[Period]:
     since_us = max(since_us, branch.at_us(0))
     until_us = min(until_us, branch.end_us or until_us)
@@ -112,10 +108,7 @@ def _list_changes(branch: Branch) -> list[_Change]:
         for record in branch.trace.events
         if isinstance(record.event, FaultBegan | FaultEnded | PlacesChanged)
     ]
-    trace = branch.trace
-    turns = trace.changes_on_all_nodes("role")
-    elections = [turn for turn in turns if trace.value(turn.node, "role", turn.step) == "leader"]
-    return changes + [_Change(turn.step, turn.at_us, is_election=True) for turn in elections]
+    return changes + [_Change(turn.step, turn.at_us, is_election=True) for turn in list_elections(branch.trace)]
 
 
 def _build_period(branch: Branch, first: _Change, last: _Change) -> Period:

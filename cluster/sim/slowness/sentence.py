@@ -27,7 +27,9 @@ def build_sentence(answer: SlowWrite, zones: Zones) -> str:
     shares = answer.shares
     total_us = answer.total_us
     origin = f" from {answer.zone}" if answer.zone else ""
-    opening = f"The median write{origin} takes {format_ms(total_us, total_us)}."
+    live_us = answer.latency.live_us
+    measured = "" if live_us is None else f" in the simulator, and {format_ms(live_us, total_us)} live"
+    opening = f"The median write{origin} takes {format_ms(total_us, total_us)}{measured}."
     causes = []
     if shares.distance_us:
         causes.append(("distance", shares.distance_us))

@@ -22,7 +22,7 @@ USAGES: Final = {
     "back": "back [N]: go back N steps",
     "continue": "continue [5s]: run for a duration (default: to the next breakpoint or the end)",
     "find": "find role leader | crash | RequestVote from n4 …: list the matches after this step",
-    "why": "why [m906 | no leader | n3 suspected | rumor | violation]: list the causes",
+    "why": "why [m906 | no leader | slow | n3 suspected | rumor | violation]: list the causes",
     "show": "show [n1,n2 | leader] [log | progress | store | phi | gossip]: show node state, or m906",
     "drop": "drop [m906 | fault 1]: drop a message (default: the selected one) or a fault",
     "delay": "delay [m906] 80ms: delay a message in a new branch",
@@ -44,17 +44,24 @@ _USER_NODE_ONLY_COMMANDS = frozenset({"experiment", "pdb"})
 _COMMANDS_UNSUPPORTED_LIVE = frozenset(
     {"back", "delay", "branches", "branch", "compare", "what", "save", "blame", "experiment", "pdb"}
 )
+_LAB_QUESTIONS = ("transfer ", "rtt ", "clients ", "crash ", "isolate ", "set ")
+_QUESTION_EXAMPLES = {
+    "rtt": "Type two zones and their round trip, such as '{0} {1} 200ms'.",
+    "clients in": "Type their zones, such as '{1}', or '{1},{1},{0}' for two thirds in {1}.",
+    "set": "Type a setting and its nodes, such as 'election-timeout 3s at {1}'.",
+}
 _PATTERN_NAMES = pattern_names(PROTOCOLS)
 _WORDS_AFTER_VERB = {
     "to": ("end", "violation", *_PATTERN_NAMES),
     "break": ("off", *(f"on {word}" for word in _PATTERN_NAMES)),
     "find": _PATTERN_NAMES,
-    "why": ("violation", "no leader", "no writes", *_PATTERN_NAMES),
+    "why": ("violation", "no leader", "no writes", "slow", *_PATTERN_NAMES),
     "what": (
         "if drop fault",
         "if fault lasts",
         "if set pre_vote off",
         "if set check_quorum off",
+        "if transfer",
         *(f"if tune {name}" for name in TUNABLE_PARAMETERS),
     ),
     "export": debug_commands.EXPORT_FORMATS,
@@ -73,7 +80,14 @@ def complete_command(
     if matching_verbs or name not in USAGES:
         return matching_verbs or _complete_lab_command(text, nodes, zones)
     words = (*_WORDS_AFTER_VERB.get(name, ()), *_complete_node_arguments(name, rest.lower(), nodes))
-    return tuple(f"{verb} {word}" for word in words if word.lower().startswith(rest.lower()))
+    if name == "why" and " " in rest:
+        words = (*words, *(f"slow from {zone}" for zone in zones.names))
+    if name == "what" and zones:
+        words = (*words, "if rtt", "if clients in", "if crash", "if isolate")
+    change = rest.removeprefix("if ")
+    if name == "what" and change != rest and change.startswith(_LAB_QUESTIONS):
+        words = (*words, *(f"if {line}" for line in _complete_lab_command(change, nodes, zones)))
+    return tuple(f"{verb} {word}" for word in dict.fromkeys(words) if word.lower().startswith(rest.lower()))
 
 
 def _complete_lab_command(text: str, nodes: tuple[NodeId, ...], zones: Zones) -> tuple[str, ...]:
@@ -133,6 +147,8 @@ def usage_hints(text: str, protocols: ProtocolSet = PROTOCOLS, *, is_live: bool 
         return hints("Type a duration, such as 150ms or 3s, and press enter.")
     if verb == "what" and text.split()[-1] == "tune":
         return hints("Type a setting, such as 'threshold 12', 'acceptable-pause 1s' or 'detector cassandra'.")
+    if verb == "what" and (example := _QUESTION_EXAMPLES.get(" ".join(text.split()[2:]))):
+        return hints(example.format(*(protocols.dialect.zones.names or ("n1", "n2"))))
     if verb not in USAGES:
         matching_verbs = [word for word in commands if word.startswith(verb)]
         fault = find_leading_verb(text)

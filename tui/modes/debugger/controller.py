@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError
-from cluster.debugger.debug_commands import command_name
+from cluster.debugger.debug_commands import WhySlow, command_name, parse_command
 from cluster.debugger.diagrams.diagram_rows import FOLD, DiagramRow, is_violation_row
 from cluster.debugger.gossip.claims import RumourCoverage
 from tui.modes.debugger import commands, lab_keys
@@ -28,6 +28,7 @@ from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.why import explain_missing_causes
 from tui.modes.debugger.picture_keys import PICTURE_BY_ACTION
 from tui.modes.debugger.picture_selector import PictureSelector
+from tui.modes.debugger.slowness.exits import Exits, find_reenactor
 from tui.modes.debugger.state import DebuggerState, Picture, RunSource
 from tui.modes.debugger.target import DebugTarget
 from tui.modes.debugger.view import DebugView
@@ -40,6 +41,8 @@ from tui.shell.input.prompts import CommandLine
 from tui.state import PreviewLine, UiState
 lazy from tui.modes.debugger.lab_timeline import build_timeline
 lazy from tui.modes.debugger.questions.dialog import QuestionDialog  # imports the simulator
+lazy from tui.modes.debugger.run import DebugRun
+lazy from tui.modes.debugger.slowness.dialog import Navigation, SlownessDialog
 lazy from tui.modes.debugger.timeline_tab import TimelineTab
 lazy from tui.modes.debugger.why_key import WhyKey
 
@@ -438,6 +441,8 @@ class DebuggerController(Controller):
         if command_name(line) == "what":
             self.open_questions(line)
             return
+        if line.lower().split()[:2] == ["why", "slow"] and self._open_slowness_for(line):
+            return
         number = selection.selected_message(self._view, self._store.ui)
         # `drop` and `delay` default to the selected message.
         if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith(("m", "fault")):
@@ -455,6 +460,37 @@ class DebuggerController(Controller):
             dialog.open(line)
         except FaultlineError as error:
             self._navigator.show_notice(str(error))
+
+    def _open_slowness_for(self, line: str) -> bool:
+        """Open the dialog of a `why slow` command. Return False if the target must answer it, with an error."""
+        try:
+            command = parse_command(line, self._view.branch.trace.protocols)
+        except FaultlineError:
+            return False
+        if not isinstance(command, WhySlow):
+            return False
+        if isinstance(self._target, DebugRun) and self._target.can_answer_questions:
+            self.open_slowness(command.zone, Exits())
+            return True
+        reenactor = find_reenactor(self._context)
+        if reenactor is not None:
+            reenactor.explain_slowness(command.zone, Exits(returns_to_lab=True))
+        return reenactor is not None
+
+    def open_slowness(self, zone: str, exits: Exits) -> None:
+        """Open the dialog of `why slow` at the selected step of a simulation."""
+        assert isinstance(self._target, DebugRun), "the target is a simulation"
+        step = selection.selected_step(self._view, self._store.ui)
+        navigation = Navigation(self._go_to_step_of_branch, self.open_questions, self._return_to_origin)
+        SlownessDialog(self._dashboard, self._target, step, navigation, exits).open(zone)
+
+    def _go_to_step_of_branch(self, branch: str, step: int, message_id: int) -> None:
+        async def go() -> None:
+            if branch != self._view.current_name:
+                await self._execute_and_show_result(f"branch {branch}", step, focus_output=False)
+            self._navigator.go_to(step, message_id)
+
+        self._dashboard.run_in_background(go(), COMMAND_TASK_NAME)
 
     async def _execute_and_show_result(self, line: str, step: int, *, focus_output: bool) -> None:
         """Send a command to the target, then update the selection and the focus for its result."""

@@ -66,7 +66,7 @@ ACTIONS: tuple[Action, ...] = (
         group="look",
         label="Why",
         description="Explain the selected event, node or φ cell, or else an outage, or the latest election, "
-        "suspicion, rumor or failed check. Press W again for the next question, and esc to go back.",
+        "suspicion, rumor or failed check, or a slow write. Press W again for the next question, and esc to go back.",
         keywords="ask why a node was suspected or elected",
         order=-2,
     ),

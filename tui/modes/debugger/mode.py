@@ -25,7 +25,10 @@ class DebuggerMode(Mode["DebuggerController"]):
 
     name = "debugger"
     screens = {"timeline": "tui.modes.debugger.screen:DebuggerScreen"}
-    overlays = {"questions": "tui.modes.debugger.questions.overlay:QuestionScreen"}
+    overlays = {
+        "questions": "tui.modes.debugger.questions.overlay:QuestionScreen",
+        "slowness": "tui.modes.debugger.slowness.overlay:SlownessScreen",
+    }
     panes = {
         "debugger_summary": "tui.modes.debugger.panes.cluster_state",
         "diagram": "tui.modes.debugger.panes.diagram",

@@ -1,8 +1,13 @@
 """The `W` key: leaves a lab screen for the answer to a question in the timeline tab, and returns from there."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 
+from cluster.core.types import SECOND
+from cluster.telemetry.reducers.freeze import lab_age_us
+from cluster.telemetry.view import ClusterView
+from tui.modes.debugger.slowness.exits import Exits, find_reenactor
 from tui.modes.debugger.timeline_tab import TimelineTab
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.questions import Question, ask_about_outage, list_notable_questions
@@ -16,6 +21,10 @@ TRACING_WAS_OFF = (
 )
 OBSERVER_CANNOT_TRACE = "cannot explain: tracing is off; an operator can start it by pressing 4"
 
+WHY_SLOW = Question("slow", "why a write is slow")
+_SLOWING_FAULTS = ("slow", "disk", "throttle")
+_NEWS_AGE_MAX_US = 10 * SECOND  # after that, an election or a suspicion is no longer what the user is looking at
+
 
 class WhyKey:
     """Asks the first question on a lab screen, and the next one each time `W` is pressed in the timeline.
@@ -27,6 +36,7 @@ class WhyKey:
     def __init__(
         self, context: Context, tab: TimelineTab, show_answer: Callable[[int, str, str], Awaitable[None]]
     ) -> None:
+        self._context = context
         self._store = context.store
         self._dashboard = context.dashboard
         self._lab = context.controller_for_class(LabMode)
@@ -53,11 +63,27 @@ class WhyKey:
             # It follows a failed check, and the question that the gossip and φ screens are about.
             is_second = ui.screen in ("gossip", "detector") or any(each.topic == "violation" for each in notable)
             notable.insert(1 if is_second else 0, outage)
-        first = selected or next((question for question in notable if self._tab.can_answer(question)), None)
-        if first is None or not self._tab.can_answer(first):
+        if _may_be_slow(self._store.view) and find_reenactor(self._context) is not None:
+            notable.insert(self._rank_slowness(notable), WHY_SLOW)
+        first = selected or next(filter(self._can_answer, notable), None)
+        if first is None or not self._can_answer(first):
             self._report_unanswerable(first or next(iter(notable), None))
             return
-        self.ask(list(dict.fromkeys([first, *filter(self._tab.can_answer, notable)])))
+        self.ask(list(dict.fromkeys([first, *filter(self._can_answer, notable)])))
+
+    def _can_answer(self, question: Question) -> bool:
+        return question is WHY_SLOW or self._tab.can_answer(question)
+
+    def _rank_slowness(self, notable: Sequence[Question]) -> int:
+        """Ask `why slow` first, unless something more urgent has happened. Then ask it second."""
+        view = self._store.view
+        if not notable:
+            return 0
+        first = notable[0]
+        if not first.is_event or self._store.ui.screen in ("gossip", "detector"):
+            return 1
+        has_had_fault = bool(view.faults or view.past_faults)
+        return 1 if has_had_fault and lab_age_us(view, first.at_us) < _NEWS_AGE_MAX_US else 0
 
     def ask(self, questions: list[Question]) -> None:
         """Answer the first of `questions`."""
@@ -82,6 +108,9 @@ class WhyKey:
     def _answer(self, index: int) -> None:
         self._index = index
         questions = self._questions
+        if questions[index] is WHY_SLOW:
+            self._explain_slowness()
+            return
         # Read the view now, because a replay keeps playing while its timeline loads.
         view = self._store.view
         hints = self._describe_next_keys()
@@ -100,6 +129,13 @@ class WhyKey:
                 await self._show_answer(step, f"why {question.topic}".strip(), notice)
 
         self._dashboard.run_in_background(answer(), "timeline")
+
+    def _explain_slowness(self) -> None:
+        reenactor = find_reenactor(self._context)
+        assert reenactor is not None, "the question is asked only then"
+        following = (self._index + 1) % len(self._questions)
+        text = "" if following == self._index else self._questions[following].text
+        reenactor.explain_slowness("", Exits(True, text, partial(self._answer, following)))
 
     def _describe_next_keys(self) -> str:
         sentences = []
@@ -128,3 +164,7 @@ class WhyKey:
         else:
             self._dashboard.submit("messages on")
             self._dashboard.show_toast(TRACING_WAS_OFF, bad=True)
+
+
+def _may_be_slow(view: ClusterView) -> bool:
+    return bool(view.zones) or any(active.fault.kind in _SLOWING_FAULTS for active in view.faults.values())

@@ -7,6 +7,7 @@ other key as ignored.
 
 import asyncio
 import os
+from collections.abc import Callable
 from contextlib import closing
 from functools import partial
 from itertools import count
@@ -15,19 +16,23 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from cluster.commands.places import NO_PLACES
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.core.types import Micros
+from cluster.core.types import SECOND, Micros
 from cluster.lab.session.live import LiveSession
 from cluster.lab.session.milestones import find_milestones
 from cluster.lab.session.playback import Playback
 from cluster.lab.session.recording import Recording
 from cluster.lab.session.reenactment_worker import ReenactmentRequest, read_events, reenact_in_worker
 from cluster.sim.reenactment.script import format_script
-from cluster.sim.reenactment.search import check_can_reenact
+from cluster.sim.reenactment.search import PRESENT, check_can_reenact
 from cluster.telemetry.impact.builder import is_schedule
+from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
+from cluster.telemetry.view import ClusterView
 from cluster.text.output_files import write_new_file
 from tui.modes.debugger.mode import DebuggerMode
+from tui.modes.debugger.slowness.exits import Exits
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.panes.fault_selection import find_selected_fault, list_faults
 from tui.modes.reenactment import keys
@@ -41,6 +46,7 @@ LOADING_PROMPT = "reenacting"
 _FILE_PROMPT = "script:"
 _MENU_KEYS = ("up", "down", "j", "k", "enter")
 _MENU_FOLLOWS = "then the menu opens"
+_RECENT_US = 10 * SECOND  # a fault that ended longer ago can still be selected on the faults screen
 NEEDS_BUILT_IN = {
     keys.REENACT.name: "what if needs the built-in cluster: to simulate your system, use faultline sim",
     keys.SAVE_SCRIPT.name: "saving a run as a script needs the built-in cluster",
@@ -49,10 +55,14 @@ NO_FAULT = "no fault to ask about yet: press I after a fault"
 
 
 class _Subject(NamedTuple):
-    """The fault at which a re-enactment opens. In a run without faults, 0 stands for the latest rumor."""
+    """The fault at which a re-enactment opens. In a run without faults, 0 stands for the latest rumor.
+
+    `on_opened` is called when the debugger shows it.
+    """
 
     fault_id: int
     text: str
+    on_opened: Callable[[], None] | None = None
 
 
 class ReenactmentController(Controller):
@@ -72,7 +82,16 @@ class ReenactmentController(Controller):
             self._ask_for_file()
         elif (subject := self._choose_subject()) is None:
             self._dashboard.show_toast(NO_FAULT)
-        elif not self._shows_progress:
+        else:
+            self._begin(subject)
+
+    def explain_slowness(self, zone: str, exits: Exits) -> None:
+        """Re-enact the last seconds of the lab, and open `why slow` there."""
+        debugger = self._context.controller_for_class(DebuggerMode)
+        self._begin(_Subject(PRESENT, "why a write is slow", partial(debugger.open_slowness, zone, exits)))
+
+    def _begin(self, subject: _Subject) -> None:
+        if not self._shows_progress:
             self._menu_keys = None
             self._key_feedback = ""
             self._show_progress(subject, "reading the run")
@@ -94,6 +113,8 @@ class ReenactmentController(Controller):
         faults = list(list_faults(view).values())
         if self._store.ui.screen == "faults" and (selected := find_selected_fault(view, self._store.ui)):
             faults.append(selected)
+        elif _is_present_of_interest(view):
+            return _Subject(PRESENT, "the present")
         for fault in reversed(faults):
             if not is_schedule(fault.start):
                 return _Subject(fault.id, f"fault #{fault.id}: {fault.start.text}")
@@ -143,13 +164,19 @@ class ReenactmentController(Controller):
         self._context.controller_for_class(DebuggerMode).visit(run, on_return=partial(self._close, run))
         if self._menu_keys is not None:
             self._dashboard.call_when_screen_is_shown(self._open_menu)
+        elif subject.on_opened is not None:
+            self._dashboard.call_when_screen_is_shown(partial(self._call_if_open, run, subject.on_opened))
+
+    def _call_if_open(self, run: ReenactedRun, callback: Callable[[], None]) -> None:
+        if not run.is_stopped:  # esc may have come first
+            callback()
 
     def _open_menu(self) -> None:
         if self._menu_keys is not None:
             self._context.controller_for_class(DebuggerMode).open_questions("what if", self._menu_keys)
 
     async def _load(self, subject: _Subject) -> ReenactedRun:
-        assert self._store.view.lab is not None, "it has had a fault"
+        assert self._store.view.lab is not None, "the lab is running"
         check_can_reenact(self._store.view.lab)
         if self._lab.playback is not None and not self._store.ui.paused:
             self._lab.playback.do("play")  # pause, so that esc returns to the same moment
@@ -195,6 +222,15 @@ class ReenactmentController(Controller):
         except OSError as error:
             raise EnvironmentFailed(f"cannot write {name}: {error.strerror}") from error
         self._dashboard.show_toast(f"saved {name}: its first line has the command that runs it")
+
+
+def _is_present_of_interest(view: ClusterView) -> bool:
+    """Check whether a lab with zones or nodes' own settings has no recent fault or rumor to ask about."""
+    if view.places == NO_PLACES or view.faults:
+        return False
+    times_us = [past.ended_us for past in view.past_faults]
+    times_us += [rumor.began_us for rumor in view.rumours if rumor.text != STARTUP_RUMOUR]
+    return all(lab_age_us(view, at_us) > _RECENT_US for at_us in times_us)
 
 
 def _find_unused_name() -> str:

@@ -10,7 +10,7 @@ REENACT = Action(
     group="look",
     label="What if",
     description="Open the debugger on a simulation of this run, at the latest fault or the one selected on the Faults "
-    "screen. The lab keeps running. Press esc to go back.",
+    "screen. With zones and no recent fault, it opens at the present. The lab keeps running. Press esc to go back.",
     keywords="what if: re-enact the run with another fault or setting",
     order=-2,
 )

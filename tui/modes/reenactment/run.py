@@ -28,6 +28,7 @@ class ReenactedRun(DebugRun):
         add_drawn_formats(debugger)
         super().__init__(debugger, "re-enactment")
         self._tasks: WeakSet[asyncio.Task[object]] = WeakSet()
+        self.is_stopped = False
 
     async def advance(self) -> None:
         self._track_task()
@@ -43,6 +44,7 @@ class ReenactedRun(DebugRun):
 
     def stop(self) -> None:
         """Cancel the simulation and any command, whose result would otherwise appear on the lab's screen."""
+        self.is_stopped = True
         for task in self._tasks:
             task.cancel()
 

@@ -66,7 +66,7 @@ class QuestionScreen(Overlay):
 
     def _render_menu(self, menu: Menu, width: int, height: int) -> list[Row]:
         dialog = self._dialog
-        rows = [*wrap_to_rows(menu.heading, width, "accent"), (), (Span("What would have happened", "title"),)]
+        rows = [*wrap_to_rows(menu.heading, width, "accent"), (), (Span(menu.lead_in, "title"),)]
         below = wrap_to_rows(f"As a command: {menu.choices[dialog.index].command}", width, "dim")
         if dialog.error:
             below = wrap_to_rows(dialog.error, width, "warn")

@@ -1,0 +1,1 @@
+"""The screen of `why slow`, with the answers from `cluster.sim.slowness`."""
