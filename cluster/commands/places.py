@@ -29,7 +29,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.text.phrases import join_words
 
 # etcd's advice: an election timeout should be at least ten round trips.
-_TIMEOUT_COMMITS_MIN: Final = 10
+TIMEOUT_COMMITS_MIN: Final = 10
 _ELECTION_RANGE: Final = ("election_min_us", "election_max_us")
 
 PlacesCommand = model.SetRoundTrip | model.PlaceClients | model.SetAtNodes
@@ -138,7 +138,7 @@ def warn_of_short_timeout(places: Places, shared: Policy, voters: Collection[Nod
         return ""
     commit_us = min(zones.predict_commit_us(leader, voters) for leader in voters)
     timeout_us: Micros = min(places.policy_of(voter, shared).raft.election_min_us for voter in voters)
-    if timeout_us >= _TIMEOUT_COMMITS_MIN * commit_us:
+    if timeout_us >= TIMEOUT_COMMITS_MIN * commit_us:
         return ""
     return (
         f"elections may need several terms, because a timeout of {format_exact_duration(timeout_us)} "

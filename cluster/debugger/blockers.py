@@ -53,19 +53,31 @@ CLOCK_GAINS: Final = ("fast_clock", "clock_jump")
 
 
 class Cause(NamedTuple):
-    """A clause or a sentence, and the numbers of the faults that it gives as the cause."""
+    """A clause or a sentence, and the numbers of the faults that it gives as the cause.
+
+    `setting_steps` are the steps of the commands that it quotes, such as `set … at` and `rtt`.
+    """
 
     text: str = ""
     faults: frozenset[int] = frozenset()
+    setting_steps: frozenset[int] = frozenset()
 
     def within(self, before: str, after: str = "") -> Cause:
-        return Cause(f"{before}{self.text}{after}", self.faults)
+        return self._replace(text=f"{before}{self.text}{after}")
+
+    def introduced_by(self, words: str) -> Cause:
+        """Put words before the text, unless it is empty."""
+        return self.within(words) if self.text else self
 
     def then(self, separator: str, other: Cause) -> Cause:
         """Join two causes, unless one is empty."""
         if not self.text or not other.text:
             return other if other.text else self
-        return Cause(f"{self.text}{separator}{other.text}", self.faults | other.faults)
+        text = f"{self.text}{separator}{other.text}"
+        return Cause(text, self.faults | other.faults, self.setting_steps | other.setting_steps)
+
+
+_NO_CAUSE: Final = Cause()
 
 
 class Blocker(NamedTuple):
@@ -261,8 +273,15 @@ def _cite(faults: Collection[int]) -> str:
     return f" (fault{'s' if len(faults) > 1 else ''} {numbers})" if faults else ""
 
 
-def describe_silence(blockers: Sequence[Blocker], sender: NodeId, duration: str) -> Cause:
-    """Say why no heartbeat of `sender` arrived, as in `n1 was paused (fault #1) and silent for 406 ms`."""
+def describe_silence(blockers: Sequence[Blocker], sender: NodeId, duration: str, setting: Cause = _NO_CAUSE) -> Cause:
+    """Say why no heartbeat of `sender` arrived, as in `n1 was paused (fault #1) and silent for 406 ms`.
+
+    `setting` is a clause about a setting that made this silence too long, or caused it.
+    """
+    if setting.text and not blockers:
+        return setting.within(f"no heartbeat from {sender} arrived for {duration}, and ")
+    if setting.text:
+        return describe_silence(blockers, sender, duration).then(". Also, ", setting)
     if not blockers:
         return Cause(f"no heartbeat from {sender} arrived for {duration}; the trace does not show why")
     cause = describe_blockers(blockers, f"{sender}'s heartbeats")

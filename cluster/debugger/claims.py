@@ -315,6 +315,14 @@ class Outage(Claim, frozen=True):
         return self.step - 1 if self.is_over else self.step
 
 
+class ClientsCutOff(Claim, frozen=True):
+    """The clients in `zones` cannot reach `leader` at `at_us`, which is the time of this step."""
+
+    at_us: Micros
+    zones: tuple[str, ...]
+    leader: NodeId
+
+
 class ProofItem(Claim, frozen=True, tag="witnessed"):
     """One item of a checker's proof of a violation, as the text `observation`. `node` is "" if it names no node."""
 

@@ -16,7 +16,7 @@ from cluster.commands.targets import is_client_name
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.debugger import debug_commands
-from cluster.debugger.answers.claim_builders import build_node_status_claims
+from cluster.debugger.answers.claim_builders import build_external_event_claim, build_node_status_claims
 from cluster.debugger.answers.conclusions import conclude
 from cluster.debugger.answers.descriptions import describe_turn, format_seconds
 from cluster.debugger.answers.reasons import Reason, in_time_order, render_reasons
@@ -43,7 +43,7 @@ from cluster.debugger.search.patterns import ROLE_OR_LEADER_CHANGE, Match, Patte
 from cluster.debugger.search.why_pattern import explain_match, explain_newest_match
 from cluster.debugger.traces.participants import is_node
 from cluster.debugger.traces.trace import RunTrace
-from cluster.telemetry.events import CheckStatusChanged
+from cluster.telemetry.events import CheckStatusChanged, PlacesChanged
 from cluster.telemetry.tracing.input_kinds import COMMAND, DISK, REQUEST, TIMER
 
 LISTED_MATCHES_MAX: Final = 10  # matches that `find` lists; the rest are only counted
@@ -362,8 +362,10 @@ class ReadOnlyDebugger[RunT: DebuggableRun]:
         claims = self.explain(command)
         if not claims:
             raise NotReached(self._no_reason_text(command))
-        conclusion, faults = conclude(self.run.trace, claims, self._list_injected_bugs() if command.violation else ())
-        reasons = render_reasons([*claims, *self._cite_faults(faults, claims)])
+        conclusion, faults, setting_steps = conclude(
+            self.run.trace, claims, self._list_injected_bugs() if command.violation else ()
+        )
+        reasons = render_reasons([*claims, *self._cite_faults(faults, claims), *self._cite_settings(setting_steps)])
         width = len(str(max(reason.step for reason in reasons)))
         lines = [conclusion] if conclusion else []
         if isinstance(claims[0], InvariantViolated):
@@ -378,6 +380,10 @@ class ReadOnlyDebugger[RunT: DebuggableRun]:
         missing = faults - {claim.fault for claim in claims if isinstance(claim, FaultStarted)}
         step = max(claim.step for claim in claims)
         return list(relevant_fault_claims(self.run.trace, (), step, step, missing)) if missing else []
+
+    def _cite_settings(self, steps: frozenset[int]) -> list[Claim]:
+        records = [record for step in sorted(steps) for record in self.run.trace.events_at(step)]
+        return [build_external_event_claim(record) for record in records if isinstance(record.event, PlacesChanged)]
 
     def explain(self, command: debug_commands.Why) -> list[Claim]:
         """Return the claims that answer a `why` command, or [] if the run has no such event or message."""

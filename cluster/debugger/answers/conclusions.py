@@ -41,7 +41,7 @@ def conclude(trace: RunTrace, answer: Sequence[Claim], injected_bugs: Sequence[s
 def _finish_sentence(cause: Cause) -> Cause:
     if not cause.text:
         return cause
-    return Cause(f"{capitalize_unless_node(cause.text)}.", cause.faults)
+    return cause._replace(text=f"{capitalize_unless_node(cause.text)}.")
 
 
 def _ask_protocols(trace: RunTrace, chain: Sequence[Claim]) -> Cause:

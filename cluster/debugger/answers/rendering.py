@@ -281,6 +281,11 @@ def _render_outage(claim: claims.Outage) -> str:
 
 
 @render.register
+def _render_clients_cut_off(claim: claims.ClientsCutOff) -> str:
+    return f"the clients in {join_words(claim.zones)} cannot reach the leader {claim.leader}"
+
+
+@render.register
 def _render_proof_item(claim: claims.ProofItem) -> str:
     return f"{claim.node}  {claim.observation}" if claim.node else claim.observation
 

@@ -3,9 +3,11 @@
 from collections.abc import Sequence
 
 from cluster.commands.verbs import CLOCK_FAULTS
+from cluster.core.policy import DetectPolicy
 from cluster.core.raft.ready import ProcessResumed
 from cluster.core.types import Micros, NodeId
 from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.answers.settings import cite_round_trips, cite_settings
 from cluster.debugger.answers.silence import faults_on
 from cluster.debugger.blockers import (
     Cause,
@@ -43,7 +45,8 @@ def conclude_suspicion(trace: RunTrace, chain: Sequence[Claim]) -> Cause:
             asked_step = max(claim.step for claim in (reading, *later))
             is_paused = trace.process_state(reading.node, asked_step) == "paused"
             reason = _explain_tolerance(trace, reading, is_paused=is_paused)
-            return Cause(f"{reading.node} does not suspect {reading.subject} because {reason}")
+            cause = Cause(f"{reading.node} does not suspect {reading.subject} because {reason}")
+            return cause.then(f". {reading.node}'s limit is set by ", _cite_detector_settings(trace, reading))
     return Cause()
 
 
@@ -69,16 +72,30 @@ def _explain_silence(trace: RunTrace, claim: SuspicionStarted | PhiReading) -> C
     wait = conditions.build_gossip_wait(claim.subject, claim.node, produced_us, _find_limit_us(trace, claim))
     findings = find_blockers([wait])
     messages = f"{claim.subject}'s heartbeats"
+    setting = _blame_settings(trace, claim, heard_us)
     relays = [each for each in findings.causes if each.node not in ("", claim.subject, claim.node)]
     others = [each for each in findings.causes if each not in relays]
     if relays and not all(each.node for each in others):
         cause = describe_blockers(others, messages)
         cause = cause.then(", and no other node could relay them: ", describe_blockers(relays, ""))
-        cause = cause.within("", f". None arrived for {silence}")
+        cause = cause.within("", f". None arrived for {silence}").then(". Also, ", setting)
     else:  # the relays matter only if the direct link is at fault
-        cause = describe_silence(others, claim.subject, silence)
+        cause = describe_silence(others, claim.subject, silence, setting)
     hasteners = [each for each in findings.hasteners if each.node in ("", claim.subject, claim.node)]
     return cause.then(". ", describe_hasteners(hasteners, messages))
+
+
+def _blame_settings(trace: RunTrace, claim: SuspicionStarted | PhiReading, heard_us: Micros) -> Cause:
+    """Return a clause about the commands that set how long a silence lasts, or how much of it the observer takes."""
+    limit = _cite_detector_settings(trace, claim).introduced_by(f"{claim.node}'s limit is set by ")
+    rate = cite_settings(trace, [claim.subject], ["interval_us", "heartbeats"], claim.step)
+    distance = cite_round_trips(trace, claim.node, [claim.subject], claim.step, since_us=heard_us)
+    cause = limit.then(", and ", rate.introduced_by(f"{claim.subject}'s heartbeats are set by "))
+    return cause.then(", and ", distance.introduced_by("their distance had just changed with "))
+
+
+def _cite_detector_settings(trace: RunTrace, claim: SuspicionStarted | PhiReading) -> Cause:
+    return cite_settings(trace, [claim.node], DetectPolicy.__struct_fields__, claim.step)
 
 
 def _find_production_us(trace: RunTrace, arrival: Turn, subject: NodeId) -> Micros:

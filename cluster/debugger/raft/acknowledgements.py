@@ -7,6 +7,7 @@ from cluster.core.raft.messages import AppendEntriesResponse
 from cluster.core.raft.quorum import majority
 from cluster.core.types import MS, Micros, NodeId
 from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.answers.settings import cite_round_trips
 from cluster.debugger.blockers import (
     Blocker,
     Cause,
@@ -23,6 +24,7 @@ from cluster.debugger.traces.fault_periods import FOREVER_US
 from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.tracing.input_kinds import START
 from cluster.telemetry.tracing.turns import Turn
+from cluster.text.durations import format_duration
 from cluster.text.phrases import join_words
 
 _COMMIT_US: Final[Micros] = 5 * MS  # an entry that is left alone for this long is committed
@@ -48,14 +50,29 @@ def explain_missing_acks(trace: RunTrace, appended: Turn, index: int, step: int,
             hindrances += conditions.list_round_trip(leader, voter) if voter != leader else ()
         if voter == leader or voter not in acknowledged:
             waits[voter] = conditions.build_wait(hindrances)
-    blockers = find_blockers([*waits.values()], len(voters) - majority(len(voters)) + 1, _COMMIT_US).causes
+    count = len(voters) - majority(len(voters)) + 1
+    blockers = find_blockers([*waits.values()], count, _COMMIT_US).causes
+    distance = Cause()
+    zones = trace.places_at(appended.step).zones
+    trips_us = {voter: 2 * zones.one_way_us(leader, voter) for voter in waits}
+    distant = [
+        voter for voter, trip_us in trips_us.items() if trip_us and at_us - appended.at_us < trip_us + _COMMIT_US
+    ]
+    if distant and not blockers:
+        near = [wait for voter, wait in waits.items() if voter not in distant]
+        blockers = find_blockers(near, count - len(distant), _COMMIT_US).causes
+        if blockers or len(distant) >= count:
+            nearest = min(distant, key=trips_us.__getitem__)
+            trip = format_duration(trips_us[nearest])
+            distance = Cause(f"the round trip to {nearest} in {zones.zone_of(nearest)} takes {trip}")
+            distance = distance.then(" since ", cite_round_trips(trace, leader, [nearest], appended.step))
 
     def name_traffic(network_faults: set[Blocker]) -> str:
         cut_off = [voter for voter, wait in waits.items() if not network_faults.isdisjoint(wait.list_blockers())]
         return f"{leader}'s traffic with {join_words(cut_off)}"
 
     others = [blocker for blocker in blockers if blocker.cause != "stepped_down"]
-    cause = describe_blockers(others, name_traffic)
+    cause = describe_blockers(others, name_traffic).then(", and ", distance)
     if step_down is None or len(others) == len(blockers):
         return cause
     resignation = explain_step_down(trace, step_down)

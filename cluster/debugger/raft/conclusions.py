@@ -1,19 +1,22 @@
 """Concludes why a Raft node changed its role, voted, truncated its log, or did or did not commit an entry."""
 
 from collections.abc import Sequence
+from typing import Final
 
 from cluster.core.raft.descriptions import describe_vote
 from cluster.core.types import NodeId
 from cluster.debugger.answers.why import find_causing_turn
 from cluster.debugger.blockers import Cause
-from cluster.debugger.claims import Claim, InputHandled, InvariantViolated, Lack, MessageInput, Outage
+from cluster.debugger.claims import Claim, ClientsCutOff, InputHandled, InvariantViolated, Lack, MessageInput, Outage
 from cluster.debugger.raft import entry_claims
 from cluster.debugger.raft.acknowledgements import explain_missing_acks
 from cluster.debugger.raft.claims import RaftEffects, RaftTimerInput, VoteCast
+from cluster.debugger.raft.cut_off_clients import describe_cut_off_zones, find_cut_off_zones
 from cluster.debugger.raft.election_claims import TimerReset, VoteRejected
 from cluster.debugger.raft.entries import list_entries_at_index
 from cluster.debugger.raft.leader_loss import explain_step_down, explain_timeout
 from cluster.debugger.raft.leader_terms import find_newest_term
+from cluster.debugger.raft.leases import explain_broken_lease
 from cluster.debugger.raft.missing_leader import conclude_missing_leader, explain_campaign, explain_election
 from cluster.debugger.raft.rendering import format_entry_range
 from cluster.debugger.raft.rivals import describe_rivals
@@ -23,6 +26,8 @@ from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.tracing.turns import Turn
 from cluster.text.phrases import join_words
 
+_LINEARIZABILITY: Final = "linearizable"  # the name of the check
+
 
 def conclude_raft(trace: RunTrace, chain: Sequence[Claim]) -> Cause:
     """Return the conclusion of an answer about Raft, or none if the first claim says all that is known."""
@@ -31,6 +36,11 @@ def conclude_raft(trace: RunTrace, chain: Sequence[Claim]) -> Cause:
             conclude = conclude_missing_leader if outage.lacks is Lack.LEADER else conclude_stalled_writes
             return conclude(trace, outage)
     match chain[0]:
+        case InvariantViolated(step=step, invariant=invariant) if invariant == _LINEARIZABILITY:
+            return explain_broken_lease(trace, step)
+        case ClientsCutOff(step=step, at_us=at_us, leader=leader):
+            cause = describe_cut_off_zones(find_cut_off_zones(trace, leader, step, at_us), leader)
+            return cause.within("the cluster can commit writes, but ")
         case InputHandled(effects=RaftEffects() as effects) as handled:
             return _conclude_turn(trace, handled, effects, chain)
         case VoteRejected() as rejected:

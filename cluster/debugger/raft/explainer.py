@@ -22,7 +22,7 @@ from cluster.debugger.raft.elections import explain_role_change, find_turn_that_
 from cluster.debugger.raft.entries import first_step_with_entry
 from cluster.debugger.raft.log_replay import LogReplay
 from cluster.debugger.raft.nodes import explain_raft_violation, silent_peers_of_leader
-from cluster.debugger.raft.outages import explain_outage
+from cluster.debugger.raft.outages import explain_lack, explain_outage
 from cluster.debugger.raft.patterns import RAFT_EVENTS, RAFT_MESSAGES
 from cluster.debugger.raft.recorded_log import describe_recorded_log
 from cluster.debugger.raft.summaries import (
@@ -113,7 +113,7 @@ class RaftExplainer(Explainer):
         return explain_raft_violation(trace, violation, nodes)
 
     def explain_outage(self, trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> Sequence[Claim]:
-        return explain_outage(trace, lacks, step, at_us)
+        return explain_lack(trace, lacks, step, at_us)
 
     def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
         """Describe a node's role, term and log position, for `show NODE`."""

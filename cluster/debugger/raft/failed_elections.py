@@ -9,13 +9,22 @@ from functools import partial
 from typing import Final
 
 from cluster.commands import model
+from cluster.commands.places import TIMEOUT_COMMITS_MIN
 from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import RequestVote, RequestVoteResponse
 from cluster.core.raft.quorum import majority
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.debugger.answers.hindrances import Conditions, measure_delay_us, weigh_places
+from cluster.debugger.answers.settings import (
+    TIMEOUT_SETTINGS,
+    cite_round_trips,
+    cite_settings,
+    find_policy,
+    find_usual_timeout_us,
+    list_hasty_nodes,
+)
 from cluster.debugger.blockers import Blocker, Cause, Hindrance, Wait, describe_blockers, find_blockers
-from cluster.debugger.raft.leader_loss import ELECTION_TIMEOUT_US, measure_timeout_us
+from cluster.debugger.raft.leader_loss import measure_timeout_us
 from cluster.debugger.raft.leader_terms import list_candidacies
 from cluster.debugger.raft.rivals import find_split_vote
 from cluster.debugger.raft.summaries import is_election_timeout
@@ -62,7 +71,10 @@ class Elections:
         self._conditions = Conditions(trace, max(start_us, end_us - _PERIOD_MAX_US), end_us, step)
         self._turns = _list_turns_since(trace, start_us, step)
         self._timeouts = [turn for turn in self._turns if is_election_timeout(turn)]
-        self._timeout_us = max([ELECTION_TIMEOUT_US, *map(measure_timeout_us, self._timeouts)])
+        self._timeout_us = max(
+            [find_usual_timeout_us(trace), *(measure_timeout_us(trace, turn) for turn in self._timeouts)]
+        )
+        self._zones = trace.places_at(step).zones
         self._candidacies = list_candidacies(trace, term, step)
         self._terms = {trace.int_value(turn.node, "term", turn.step) for turn in self._candidacies}
         self._running = [node for node in voters if trace.process_state(node, step) not in _STOPPED]
@@ -77,7 +89,8 @@ class Elections:
         The conclusion names the `known` faults anyway, so they are repeated only if they are the main point.
         """
         conditions = self._conditions
-        is_voting_slow = any(conditions.end_us - turn.at_us > _VOTING_US for turn in self._candidacies)
+        voting_us = _VOTING_US + self._zones.longest_round_trip_us
+        is_voting_slow = any(conditions.end_us - turn.at_us > voting_us for turn in self._candidacies)
         if not is_voting_slow and conditions.end_us - conditions.start_us <= self._timeout_us:
             return self._describe_lost_votes()
         # No node would have stood before the shortest timeout, which is about half of the longest.
@@ -146,7 +159,31 @@ class Elections:
                 return Cause(f"the user dropped {sent.sender}'s {sent.kind} to {sent.receiver}")
         # The newest election may yet be won, or just has been.
         term, rivals = find_split_vote(self._turns, {max(self._terms, default=-1)})
-        return Cause(f"{join_words(rivals)} split the vote in term {term}") if rivals else Cause()
+        split = Cause(f"{join_words(rivals)} split the vote in term {term}") if rivals else Cause()
+        distance = self._blame_distance()
+        if distance.text and not split.text and len(self._terms) > 1:
+            split = Cause(f"{format_count(len(self._terms) - 1, 'election')} failed")
+        return split.then(": ", distance)
+
+    def _blame_distance(self) -> Cause:
+        """Say that the timeout is short for the distance, if terms have been wasted or votes cannot come in time."""
+        trace = self._trace
+        candidates = [node for node in self._running if any(turn.node == node for turn in self._timeouts)]
+        quorum = majority(len(self._voters))
+        if not self._zones or not candidates or len(self._running) < quorum:
+            return Cause()
+        trip_us = min(
+            sorted(2 * self._zones.one_way_us(node, peer) for peer in self._running)[quorum - 1] for node in candidates
+        )
+        timeouts_us = [find_policy(trace, node, self._step).raft.election_min_us for node in candidates]
+        is_wasteful = len(self._terms) > 1 and min(timeouts_us) < TIMEOUT_COMMITS_MIN * trip_us
+        if not is_wasteful and max(timeouts_us) > trip_us:
+            return Cause()
+        timeout = format_duration(min(timeouts_us))
+        cause = Cause(f"a timeout of {timeout} is short for the round trip of {format_duration(trip_us)} to a majority")
+        commands = cite_settings(trace, list_hasty_nodes(trace, candidates, self._step), TIMEOUT_SETTINGS, self._step)
+        commands = commands.then(" and ", cite_round_trips(trace, candidates[0], self._running, self._step))
+        return cause.then(", after ", commands)
 
     def _describe_idle_candidates(self, blockers: Sequence[Blocker]) -> Cause:
         cause = describe_blockers(blockers, "the votes")

@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.core.effects import TIMEOUT, FromPeer, OperatorCommand
-from cluster.core.policy import RaftPolicy
 from cluster.core.raft.descriptions import describe_role_change
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, InstallSnapshot, InstallSnapshotResponse
 from cluster.core.raft.quorum import majority
@@ -16,6 +15,14 @@ from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, Micros, NodeId
 from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.answers.settings import (
+    TIMEOUT_SETTINGS,
+    cite_round_trips,
+    cite_settings,
+    find_policy,
+    find_usual_timeout_us,
+    list_hasty_nodes,
+)
 from cluster.debugger.answers.why import find_causing_turn
 from cluster.debugger.blockers import (
     CLOCK_GAINS,
@@ -38,8 +45,7 @@ from cluster.telemetry.tracing.turns import Turn
 from cluster.text.durations import format_duration
 from cluster.text.phrases import join_words
 
-# The trace has no settings. Where it shows no timeout either, the longest default one stands in.
-ELECTION_TIMEOUT_US: Final[Micros] = RaftPolicy().election_max_us
+_LATE_HEARTBEAT_US: Final[Micros] = 5 * MS  # jitter makes the gap between two heartbeats this much longer
 _NEWER_TERM: Final = (RoleEvent.HIGHER_TERM, RoleEvent.LEADER_DISCOVERED)
 
 
@@ -63,7 +69,9 @@ def explain_lost_leader(trace: RunTrace, term: LeaderTerm, step: int) -> Cause:
             return cause
     cause = explain_timeout(trace, term, timeout)
     if timeout is candidacy and cause.text and (term.end is None or term.end.step > candidacy.step):
-        return cause.within(f"{timeout.node} began a newer term without a pre-vote when it lost {term.leader}: ")
+        setting = cite_settings(trace, [timeout.node], ["pre_vote"], timeout.step)
+        cause = cause.within(f"{timeout.node} began a newer term without a pre-vote when it lost {term.leader}: ")
+        return cause.then(f". {timeout.node} skips the pre-vote because of ", setting)
     return cause
 
 
@@ -84,11 +92,11 @@ def explain_timeout(trace: RunTrace, term: LeaderTerm, timeout: Turn) -> Cause:
     return Cause() if term.end is None else _explain_end(trace, term, term.end, timeout.step)
 
 
-def measure_timeout_us(turn: Turn) -> Micros:
+def measure_timeout_us(trace: RunTrace, turn: Turn) -> Micros:
     """Return the election timeout that expired in a turn, by the node's own clock."""
     role = build_raft_effects(turn).role
     if role is None or role.cause is None or role.cause.duration_ms <= 0:
-        return ELECTION_TIMEOUT_US
+        return find_policy(trace, turn.node, turn.step).raft.election_max_us
     return role.cause.duration_ms * MS
 
 
@@ -100,9 +108,9 @@ def _explain_silence(trace: RunTrace, term: LeaderTerm, timeout: Turn, nodes: Se
     contacts = {node: _find_contact(trace, term, node, timeout.step) for node in nodes}
     if len(nodes) < count or trace.find_gap(timeout.node, contacts.get(timeout.node, timeout).step, timeout.step):
         return Cause()
-    limit_us = measure_timeout_us(timeout)
+    limit_us = measure_timeout_us(trace, timeout)
     end = term.end if term.end is not None and term.end.step <= timeout.step else None
-    if end is not None and timeout.at_us > end.at_us + ELECTION_TIMEOUT_US:
+    if end is not None and timeout.at_us > end.at_us + find_usual_timeout_us(trace):
         return _explain_end(trace, term, end, timeout.step)  # whatever came later only delayed the election
     waits = []
     for node, contact in contacts.items():
@@ -119,8 +127,29 @@ def _explain_silence(trace: RunTrace, term: LeaderTerm, timeout: Turn, nodes: Se
         if not (is_still_down and findings.causes):
             return _explain_end(trace, term, end, timeout.step)
     silence_us = sorted(timeout.at_us - contact.at_us for contact in contacts.values())[-count]
-    cause = describe_silence(findings.causes, term.leader, format_duration(silence_us))
+    setting = _blame_settings(trace, term.leader, timeout, silence_us)
+    interval_us = find_policy(trace, term.leader, timeout.step).raft.heartbeat_us
+    if setting.text and silence_us <= interval_us + _LATE_HEARTBEAT_US:
+        findings = Findings()  # the next heartbeat was not even due
+    cause = describe_silence(findings.causes, term.leader, format_duration(silence_us), setting)
     return cause.then(". ", describe_hasteners(findings.hasteners, f"{term.leader}'s heartbeats"))
+
+
+def _blame_settings(trace: RunTrace, leader: NodeId, timeout: Turn, silence_us: Micros) -> Cause:
+    """Return a clause about the command without which a follower would have sat out this silence, if there is one."""
+    node = timeout.node
+    step = timeout.step
+    usual = trace.start_policy.raft
+    if silence_us < usual.election_min_us and list_hasty_nodes(trace, [node], step):
+        commands = cite_settings(trace, [node], TIMEOUT_SETTINGS, step)
+        return commands.introduced_by(f"{node}'s election timeout is that short because of ")
+    added_us = find_policy(trace, leader, step).raft.heartbeat_us - usual.heartbeat_us
+    if added_us > 0 and silence_us - added_us < usual.election_min_us:
+        commands = cite_settings(trace, [leader], ["heartbeat_us"], step)
+        return commands.introduced_by(f"{leader} sends heartbeats so rarely because of ")
+    distance_us = trace.places_at(step).zones.one_way_us(leader, node)
+    commands = cite_round_trips(trace, leader, [node], step, since_us=timeout.at_us - silence_us - distance_us)
+    return commands.introduced_by("the next one had farther to go because of ")
 
 
 def _is_end(term: LeaderTerm, blocker: Blocker) -> bool:
@@ -195,9 +224,25 @@ def _explain_lost_quorum(trace: RunTrace, step_down: Turn, reason: RoleReason) -
         return Cause(f"no majority had responded for {reason.duration_ms} ms by its clock")
     silence_us = sorted(step_down.at_us - turn.at_us for turn in responses.values())[-count]
     # A clock jump can put the reported time far above the leader's limit.
-    limit_us = min(reason.duration_ms * MS, max(silence_us, ELECTION_TIMEOUT_US))
+    limit_us = min(
+        reason.duration_ms * MS, max(silence_us, find_policy(trace, leader, step_down.step).raft.election_max_us)
+    )
     waits = [_build_response_wait(trace, step_down, peer, turn, limit_us) for peer, turn in responses.items()]
-    return _describe_wait(find_blockers(waits, count), "no majority had responded", silence_us, reason, leader)
+    findings = find_blockers(waits, count)
+    cause = _describe_wait(findings, "no majority had responded", silence_us, reason, leader)
+    step = step_down.step
+    if silence_us < find_usual_timeout_us(trace):
+        commands = cite_settings(trace, [leader], TIMEOUT_SETTINGS, step)
+        cause = cause.then(f". {leader} waits no longer because of ", commands)
+    if findings.causes:
+        return cause
+    commands = cite_settings(trace, [leader], ["heartbeat_us"], step)
+    cause = cause.then(f". {leader} sends heartbeats so rarely because of ", commands)
+    trip_us = trace.places_at(step).zones.predict_commit_us(leader, voters)
+    if 2 * trip_us < silence_us:
+        return cause
+    cause = cause.within("", f". A round trip to a majority takes {format_duration(trip_us)}")
+    return cause.then(" since ", cite_round_trips(trace, leader, voters, step))
 
 
 def _find_response(trace: RunTrace, step_down: Turn, peer: NodeId) -> Turn | None:
@@ -248,7 +293,7 @@ def _explain_stalled_write(trace: RunTrace, step_down: Turn, reason: RoleReason)
         return Cause(f"a disk write had not completed for {reason.duration_ms} ms by its clock")
     conditions = Conditions(trace, submitted.at_us, step_down.at_us, step_down.step)
     pending_us = step_down.at_us - submitted.at_us
-    limit_us = min(measured_us, max(pending_us, RaftPolicy().storage_stall_us))
+    limit_us = min(measured_us, max(pending_us, find_policy(trace, leader, step_down.step).raft.storage_stall_us))
     # A write may have to wait for the one before it.
     wait = conditions.build_timed_wait(leader, conditions.list_disk_faults(leader, limit_us / 2), limit_us)
     return _describe_wait(find_blockers([wait]), "a disk write had not completed", pending_us, reason, leader)

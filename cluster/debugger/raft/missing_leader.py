@@ -10,6 +10,13 @@ from collections.abc import Sequence
 from cluster.core.raft.quorum import majority
 from cluster.core.types import MS, Micros
 from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.answers.settings import (
+    TIMEOUT_SETTINGS,
+    cite_settings,
+    find_policy,
+    find_usual_timeout_us,
+    list_hasty_nodes,
+)
 from cluster.debugger.blockers import (
     Blocker,
     Cause,
@@ -21,7 +28,7 @@ from cluster.debugger.blockers import (
 )
 from cluster.debugger.claims import Lack, Outage
 from cluster.debugger.raft.failed_elections import Elections, describe_no_majority, find_lost_majority
-from cluster.debugger.raft.leader_loss import ELECTION_TIMEOUT_US, explain_lost_leader
+from cluster.debugger.raft.leader_loss import explain_lost_leader
 from cluster.debugger.raft.leader_terms import (
     LeaderTerm,
     find_newest_term,
@@ -47,7 +54,7 @@ def conclude_missing_leader(trace: RunTrace, outage: Outage) -> Cause:
     start_us = _find_outage_start_us(trace, term, step, outage.at_us)
     # A live trace ends when its last node stops, so a short time may be far less than the user has waited.
     is_any_running = any(trace.process_state(node, step) not in ("down", "paused") for node in trace.nodes)
-    shortest_us = MS if is_any_running else ELECTION_TIMEOUT_US
+    shortest_us = MS if is_any_running else find_usual_timeout_us(trace)
     is_measurable = start_us is not None and outage.at_us - start_us >= shortest_us
     duration = format_duration(outage.at_us - (start_us or 0)) if is_measurable else ""
     if outage.is_over:
@@ -71,7 +78,7 @@ def explain_missing_leader(trace: RunTrace, term: LeaderTerm | None, outage: Out
     counts_disks = outage.lacks is Lack.WRITES or bool(term and find_own_disk_faults(trace, term, step, at_us))
     # What has left no majority for a whole timeout would have deposed any leader, however the last one was lost.
     if blockers := find_lost_majority(
-        trace, voters, at_us - ELECTION_TIMEOUT_US, step, at_us, counts_disks=counts_disks
+        trace, voters, at_us - find_usual_timeout_us(trace), step, at_us, counts_disks=counts_disks
     ):
         return describe_no_majority(trace, voters, blockers).within(" because ")
     cause = explain_campaign(trace, term, step, at_us, shows_progress=not outage.is_over)
@@ -93,7 +100,19 @@ def explain_campaign(
     if delay.text:
         return delay.within(" because ").then(". The outage began because ", loss)
     progress = elections.describe_progress() if elections is not None and shows_progress else ""
-    return _give_as_cause(loss).then(". ", Cause(capitalize_unless_node(progress)))
+    cause = _give_as_cause(loss).then(". ", Cause(capitalize_unless_node(progress)))
+    return cause.then(". Some timers run longer because of ", _cite_long_timeouts(trace, term, step, at_us))
+
+
+def _cite_long_timeouts(trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros) -> Cause:
+    """Return the commands that lengthened some timeouts, if the outage has outlasted a usual one."""
+    usual_us = find_usual_timeout_us(trace)
+    start_us = _find_outage_start_us(trace, term, step, at_us)
+    if start_us is None or at_us - start_us <= usual_us:
+        return Cause()
+    running = [node for node in trace.nodes if trace.process_state(node, step) == "up"]
+    patient = [node for node in running if find_policy(trace, node, step).raft.election_min_us > usual_us]
+    return cite_settings(trace, patient, TIMEOUT_SETTINGS, step)
 
 
 def explain_election(trace: RunTrace, won: Turn, rivals: str = "") -> Cause:
@@ -106,7 +125,10 @@ def explain_election(trace: RunTrace, won: Turn, rivals: str = "") -> Cause:
     elections = _list_elections(trace, term, won.step, won.at_us)
     delay = Cause() if elections is None else elections.explain_delay(loss.faults, is_won=True)
     if not delay.text:
-        return _give_as_cause(loss).within("", rivals)
+        cause = _give_as_cause(loss).within("", rivals)
+        setting = cite_settings(trace, list_hasty_nodes(trace, [won.node], won.step), TIMEOUT_SETTINGS, won.step)
+        is_news = rivals and not setting.setting_steps <= loss.setting_steps
+        return cause.then(f". {won.node} has a shorter timeout because of ", setting) if is_news else cause
     if loss.faults and loss.faults <= delay.faults:
         return delay.within(" after an outage in which ")
     return _give_as_cause(loss).then(". Then ", delay)

@@ -4,25 +4,41 @@ If a question comes when there is no outage, it is about the last one. Clients t
 """
 
 from itertools import pairwise
+from typing import Final
 
 from cluster.core.types import Micros
 from cluster.debugger.answers.claim_builders import build_turn_or_gap_claim
 from cluster.debugger.answers.hindrances import Conditions
 from cluster.debugger.answers.silence import gap_claims
 from cluster.debugger.blockers import find_blockers
-from cluster.debugger.claims import Claim, Lack, Outage
-from cluster.debugger.raft.leader_loss import ELECTION_TIMEOUT_US
+from cluster.debugger.claims import Claim, ClientsCutOff, Lack, Outage
+from cluster.debugger.raft.cut_off_clients import find_cut_off_zones
 from cluster.debugger.raft.leader_terms import (
     find_newest_term,
     list_candidacies,
     list_voters,
 )
 from cluster.debugger.raft.missing_leader import find_disabling_blockers, find_own_disk_faults
-from cluster.debugger.raft.stalled_writes import STALL_MIN_US, is_idle, list_write_commits
+from cluster.debugger.raft.stalled_writes import find_stall_min_us, is_idle, list_write_commits
 from cluster.debugger.raft.summaries import build_node_status
 from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.tracing.input_kinds import TRACE_STARTED
 from cluster.telemetry.tracing.turns import Turn
+
+_GAP_STALLS: Final = 3  # a past gap between two commits is worth an answer from this many shortest stalls on
+
+
+def explain_lack(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> list[Claim]:
+    """Explain an outage. If the cluster works now, but some zones cannot reach its leader, explain that instead."""
+    answer = explain_outage(trace, lacks, step, at_us)
+    term = find_newest_term(trace, step)
+    if lacks is Lack.LEADER or term is None or not trace.places_at(step).zones:
+        return answer
+    is_present = any(isinstance(claim, Outage) and not claim.is_over and not is_idle(trace, claim) for claim in answer)
+    if is_present:
+        return answer
+    zones = find_cut_off_zones(trace, term.leader, step, at_us)
+    return [ClientsCutOff(step, at_us, tuple(zones), term.leader)] if zones else answer
 
 
 def explain_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> list[Claim]:
@@ -59,12 +75,12 @@ def _find_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> Outa
         return None if elected.input_kind == TRACE_STARTED else Outage(elected.step, lacks, elected.at_us, is_over=True)
     commits = list_write_commits(trace, step)
     present = Outage(step, lacks, at_us, is_over=False)
-    is_quiet = not commits or at_us - commits[-1].at_us >= STALL_MIN_US
+    is_quiet = not commits or at_us - commits[-1].at_us >= find_stall_min_us(trace, step)
     if is_quiet and not is_idle(trace, present):
         return present
     for earlier, later in reversed(list(pairwise(commits))):
         past = Outage(later.step, lacks, later.at_us, is_over=True)
-        is_long = later.at_us - earlier.at_us >= ELECTION_TIMEOUT_US
+        is_long = later.at_us - earlier.at_us >= _GAP_STALLS * find_stall_min_us(trace, later.step)
         if _is_across_terms(trace, earlier, later) or (is_long and _was_held_up(trace, earlier, later)):
             return past
     return present if is_quiet else None
@@ -73,7 +89,7 @@ def _find_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> Outa
 def _was_held_up(trace: RunTrace, earlier: Turn, later: Turn) -> bool:
     """Check whether a leader was paused, or had an entry to commit, for much of the time between two commits."""
     middle = trace.turns_within(earlier.step - 1, later.step)
-    step = [turn for turn in middle if turn.at_us <= later.at_us - STALL_MIN_US][-1].step
+    step = [turn for turn in middle if turn.at_us <= later.at_us - find_stall_min_us(trace, later.step)][-1].step
     if trace.int_value(later.node, "last_index", step) > trace.int_value(later.node, "commit", step):
         return True
     conditions = Conditions(trace, earlier.at_us, later.at_us, later.step)

@@ -14,6 +14,7 @@ from cluster.debugger.blockers import (
 )
 from cluster.debugger.claims import Outage
 from cluster.debugger.raft.acknowledgements import explain_missing_acks
+from cluster.debugger.raft.cut_off_clients import describe_cut_off_zones, find_cut_off_zones
 from cluster.debugger.raft.leader_terms import (
     LeaderTerm,
     find_newest_term,
@@ -32,7 +33,12 @@ from cluster.telemetry.tracing.turns import Turn
 from cluster.text.durations import format_duration
 
 # A healthy cluster commits an entry, and a busy one the next, in a small part of this time.
-STALL_MIN_US: Final[Micros] = 100 * MS
+_STALL_MIN_US: Final[Micros] = 100 * MS
+
+
+def find_stall_min_us(trace: RunTrace, step: int) -> Micros:
+    """Return the shortest wait for a write that neither chance nor distance explains."""
+    return _STALL_MIN_US + trace.places_at(step).zones.request_allowance_us
 
 
 def conclude_stalled_writes(trace: RunTrace, outage: Outage) -> Cause:
@@ -77,8 +83,10 @@ def _explain_stalled_writes(trace: RunTrace, outage: Outage) -> Cause:
     if not election.faults < cause.faults:
         cause = election.within(f". {term.leader} became leader in that time").then("", cause)
     is_idle_now = term.end is None and not _list_write_requests(trace, term.leader, term.elected.step, step)
-    if is_idle_now and not outage.is_over and at_us - term.elected.at_us >= STALL_MIN_US:
+    if is_idle_now and not outage.is_over and at_us - term.elected.at_us >= find_stall_min_us(trace, step):
         cause = cause.within("", f". No write has reached {term.leader} since its election")
+        cut_off = find_cut_off_zones(trace, term.leader, step, at_us)
+        cause = cause.then(": ", describe_cut_off_zones(cut_off, term.leader))
     # There may have been several leaders since the last write.
     first = find_newest_term(trace, start.step)
     loss = Cause() if first is None else explain_leader_change(trace, first, step, at_us)
@@ -93,7 +101,7 @@ def _explain_oldest_entry(trace: RunTrace, term: LeaderTerm, start_us: Micros, s
     index = max(trace.int_value(leader, "commit", step) + 1, _find_first_index(trace, term.elected))
     appends = (turn for turn in trace.changes_of(leader, "last_index", step) if turn.step >= term.elected.step)
     appended = next((turn for turn in appends if trace.int_value(leader, "last_index", turn.step) >= index), None)
-    if appended is None or at_us - appended.at_us < min(STALL_MIN_US, (at_us - start_us) // 2):
+    if appended is None or at_us - appended.at_us < min(find_stall_min_us(trace, step), (at_us - start_us) // 2):
         return Cause()
     waiting = Cause(f". Leader {leader} had to wait for a majority to store entry {index}")
     return waiting.then(": ", explain_missing_acks(trace, appended, index, step, at_us))
@@ -111,11 +119,22 @@ def _explain_empty_log(trace: RunTrace, leader: NodeId, start: Turn, step: int, 
             blockers = find_blockers([since.build_wait(since.list_round_trip(leader, target))]).causes
             cause = Cause(f" because {leader} accepts none while it transfers its leadership to {target}")
             return cause.then(", and ", describe_blockers(blockers, "their traffic"))
-    if any(at_us - turn.at_us >= STALL_MIN_US for turn in _list_write_requests(trace, leader, start.step, step)):
+    cut_off = find_cut_off_zones(trace, leader, step, at_us)
+    if cut_off and len(cut_off) == len(trace.places_at(step).zones.client_zones):
+        cause = describe_cut_off_zones(cut_off, leader)
+        return cause.within(" because ", ". The cluster itself could commit")
+    if any(
+        at_us - turn.at_us >= find_stall_min_us(trace, step)
+        for turn in _list_write_requests(trace, leader, start.step, step)
+    ):
         return Cause(f"; the trace does not show why {leader} appended none of those that it received")
     # The trace has no clients. One that has sent its request to a paused node waits for it, and sends no other.
     stops = [stop for node in trace.nodes for stop in conditions.list_stops(node) if stop.blocker.cause == "paused"]
-    early = [stop for stop in stops if stop.start_us <= start.at_us + STALL_MIN_US and stop.end_us > start.at_us]
+    early = [
+        stop
+        for stop in stops
+        if stop.start_us <= start.at_us + find_stall_min_us(trace, step) and stop.end_us > start.at_us
+    ]
     if not early:
         return Cause()
     cause = describe_blockers([stop.blocker for stop in early], "")

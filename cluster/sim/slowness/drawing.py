@@ -65,7 +65,7 @@ def draw_parts(answer: SlowWrite, width: int, selected: int | None = None) -> li
         style = "warn" if _list_named_faults(answer, [part]) else "text"
         text = (f"▸ {texts[position]} ", "title+selected") if position == selected else (f"  {texts[position]} ", style)
         rows.append([text, (" ", ""), *_draw_bar(answer, part, end_us, cell_count)])
-    rows.append([(f"  {texts[-1]}  ", "title"), *_draw_legend(answer)])
+    rows.append([(f"  {texts[-1]}  ", "title"), *_draw_legend(rows)])
     return rows
 
 
@@ -111,15 +111,12 @@ def _draw_bar(answer: SlowWrite, part: Part, end_us: Micros, cell_count: int) ->
     return row
 
 
-def _draw_legend(answer: SlowWrite) -> Row:
-    entries = [(_OTHER, "other")]
-    if _list_named_faults(answer, answer.parts):
-        entries.insert(0, (_FAULT, "fault"))
-    if any(part.distance_us for part in answer.parts):
-        entries.insert(0, (_DISTANCE, "distance"))
-    if len(entries) == 1:
-        return []
-    return [span for glyph, name in entries for span in (glyph, (f" {name}  ", "dim"))]
+def _draw_legend(rows: Sequence[Row]) -> Row:
+    """Explain the glyphs of the bars in these rows, unless all time is of the unremarkable kind."""
+    drawn = {text[:1] for row in rows for text, _ in row}
+    names = {_DISTANCE: "distance", _FAULT: "fault", _OTHER: "other"}
+    entries = [mark for mark in names if mark[0] in drawn]
+    return [] if entries == [_OTHER] else [span for mark in entries for span in (mark, (f" {names[mark]}  ", "dim"))]
 
 
 def _draw_axis(total_us: Micros, cell_count: int) -> str:

@@ -40,6 +40,8 @@ def build_sentence(answer: SlowWrite, zones: Zones) -> str:
         causes.append(("finding the leader" if is_redirected else "retrying", shares.retries_us))
     is_rest_noticeable = is_noticeable(shares.other_us, total_us)
     if not any(part.kind in RETRY_KINDS for part in answer.parts) and not shares.faults:
+        if not shares.distance_us and any(voter.blocking_faults for voter in answer.voters):
+            return f"{opening} No fault is on its path, but the quorum has fewer voters to choose from."
         if not shares.distance_us:
             return f"{opening} No fault delays it."
         if not is_rest_noticeable:

@@ -1,6 +1,7 @@
 """Asks `why` about the events of generated runs, and judges the conclusions.
 
-To read the misses of seeds 100 to 199, run `python -m tests.audits.why.audit 100 200`.
+To read the misses of seeds 100 to 199, run `python -m tests.audits.why.audit 100 200`. Add `places` for runs
+with zones and settings of single nodes.
 """
 
 import random
@@ -45,6 +46,8 @@ def judge_run(run, ask=ask):
         f"#{number} at {start.event.at_us / 1e6:.3f} s: {start.event.text} ({len(run.branch.nodes)} nodes)"
         for number, start in run.faults.items()
     )
+    faults += tuple(line for line in run.branch.setup.script if line.split()[2] in ("set", "rtt"))
+    faults += (" ".join(run.branch.setup.zones.names),) if run.branch.setup.zones else ()
     for kind in KINDS:
         events = list_events(run, run.rerun(run.faults), kind)
         events = [event for event in events if event.at_us >= run.faults[1].event.at_us]
@@ -61,9 +64,9 @@ def judge_run(run, ask=ask):
         yield Judgement(seed, faults, event, answer.conclusion, tuple(errors))
 
 
-def audit(seeds, ask=ask):
+def audit(seeds, ask=ask, *, with_places=False):
     """Return the judgements about the runs of these seeds."""
-    return [judgement for seed in seeds for judgement in judge_run(generate_run(seed), ask)]
+    return [judgement for seed in seeds for judgement in judge_run(generate_run(seed, with_places=with_places), ask)]
 
 
 def format_report(judgements):
@@ -81,4 +84,5 @@ def format_report(judgements):
 
 
 if __name__ == "__main__":
-    sys.stdout.write(format_report(audit(range(int(sys.argv[1]), int(sys.argv[2])))) + "\n")
+    found = audit(range(int(sys.argv[1]), int(sys.argv[2])), with_places="places" in sys.argv)
+    sys.stdout.write(format_report(found) + "\n")

@@ -6,12 +6,14 @@ A duration that no check covers counts as false, so that new wording cannot esca
 import re
 from itertools import pairwise
 
+from cluster.commands import display_command
 from cluster.core.effects import FromClient
 from cluster.core.kv.ops import Get
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVote, RequestVoteResponse
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import MS, SECOND
-from cluster.telemetry.events import ProcessChanged
+from cluster.telemetry.events import PlacesChanged, ProcessChanged
+from cluster.telemetry.profiles import PROFILES
 from cluster.telemetry.tracing.input_kinds import START, TIMER
 from cluster.telemetry.tracing.turns import ExternalEvent, LostMessage, Turn
 from tests.audits.why.events import list_leaderless_periods
@@ -57,6 +59,8 @@ class Records:
         self.all = [record for record in run.rerun(run.faults) if record.step <= answer.step]
         self.turns = [record for record in self.all if isinstance(record, Turn)]
         self.faults = {number: start.event for number, start in run.faults.items() if start.step <= answer.step}
+        events = [record.event for record in self.all if isinstance(record, ExternalEvent)]
+        self.place_changes = [event for event in events if isinstance(event, PlacesChanged)]
         self.nodes = run.branch.nodes
         self.majority = len(self.nodes) // 2 + 1
         self.sent = [sent for turn in self.turns for sent in turn.sent]
@@ -376,3 +380,37 @@ def _no_requests(records, node):
 @checks(r"entry (\d+) is not committed at (n\d)")
 def _uncommitted(records, index, node):
     return records.value(node, "commit", records.all[-1].step) < int(index)
+
+
+# ---- zones and settings ----------------------------------------------------------------------------------------------
+
+
+@checks(r"'((?:set|rtt) [^']*)'")
+def _command_has_run(records, command):
+    return any(display_command(event.text) == command for event in records.place_changes)
+
+
+@checks(r"the trace does not show why")
+def _cause_is_unknown(records):
+    """A setting or a distance is a cause that the trace does show."""
+    return not records.place_changes
+
+
+@checks(rf"round trip (?:to (n\d) in \w+ takes|to a majority takes|of) {DURATION}")
+def _round_trip(records, node, duration):
+    zones = [event.places.zones for event in records.place_changes]
+    trips = [
+        trip
+        for each in zones
+        for trip in each.round_trips
+        if not node or each.zone_of(node) in (trip.first, trip.second)
+    ]
+    return _is_any(duration, [trip.duration_us for trip in trips])
+
+
+@checks(rf"a timeout of {DURATION} is short|no follower votes for {DURATION}")
+def _timeout(records, timeout, lease):
+    places = records.place_changes[-1].places
+    shared = PROFILES[places.zones.default_profile]
+    timeouts_us = [places.policy_of(node, shared).raft.election_min_us for node in records.nodes]
+    return _is_any(timeout, timeouts_us) if timeout else _is_any(lease, [0.9 * each for each in timeouts_us])

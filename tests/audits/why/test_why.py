@@ -16,6 +16,7 @@ pytestmark = pytest.mark.exhaustive
 
 RIGHT_SHARE_MIN = 0.97
 QUICK_SEEDS = range(16)
+PLACES_SEEDS = (2, 5)
 CAUGHT_ENOUGH = 4  # more than the audit of the quick seeds allows, so a planted error need not be tried further
 FULL_SEEDS = range(30_000, 30_750)  # no explanation was fixed against these
 
@@ -93,6 +94,13 @@ def test_planted_error_fails_the_audit(judgements, name):
     caught = judgements[name]
     assert len(caught) > (1 - RIGHT_SHARE_MIN) * len(judgements["real"])
     assert any(PLANTED[name][1] in error for judgement in caught for error in judgement.errors)
+
+
+def test_conclusions_about_zones_and_settings_are_right():
+    found = audit(PLACES_SEEDS, with_places=True)
+    assert any("'set " in judgement.conclusion for judgement in found)
+    assert any("round trip" in judgement.conclusion for judgement in found)
+    assert right_share(found) == 1, format_report(found)
 
 
 def judge_uncommitted_entry(seed, ask=ask):
