@@ -177,8 +177,9 @@ def test_application_that_breaks_late_in_the_baseline_does_not_pass(app):
     breaker = '[server.breaker]\ndriver = true\ncommand = ["sh", "-c", "sleep 8; rm -r {depot.data}/store"]\n'
     text = describe_customer("patient").replace('"{data}"]', '"{data}/store"]\ninit = ["mkdir", "{data}/store"]')
     report = app(QUICK_RECOVERY + text + breaker + NO_FINDING, "--for", "10s")
-    assert (report["verdict"], report["cells"]) == ("violation", [])
-    assert report["baseline_failure"]["headline"].startswith("The application did not recover: POST /add/")
+    assert (report["verdict"], report["cells"]) == ("unknown", [])
+    assert report["reason"].startswith("without any fault, ")
+    assert "add `expect_status = " in report["reason"]
 
 
 @needs("native")

@@ -129,9 +129,11 @@ class Habit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 class Baseline(msgspec.Struct, frozen=True):
     """A run continues until its application has shown the `habits` again, and for at least `trial_us`.
 
-    It `is_presumed` if the habits are only those of the run itself, and not of another run without faults.
+    It `is_presumed` if the habits are only those of the run itself, and not of another run without faults. The kinds
+    of request in `failing`, each a caller, a target and a shape, end up failing even without faults.
     """
 
     habits: tuple[Habit, ...] = ()
     trial_us: Micros = 0
     is_presumed: bool = False
+    failing: tuple[tuple[str, str, str], ...] = ()

@@ -114,7 +114,7 @@ class StalledKind(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class FailingKind(msgspec.Struct, frozen=True, kw_only=True):
-    """A kind of request that has succeeded, but whose last `failures` requests have failed, the latest with `error`."""
+    """A kind of request that has only failed for a while, the latest time with `error`. `failures` omits timeouts."""
 
     kind: RequestKind
     failures: int
@@ -126,7 +126,8 @@ class Work(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         has_met_fault: Whether any real request was sent, or was still waiting, after the first fault had begun.
-        failing, doubt, change, dropped: Only recordings up to 0.11.0 have them, and only `export` shows them.
+        failing: Takes the place of `stalled` in a run without faults.
+        doubt, change, dropped: Only recordings up to 0.11.0 have them, and only `export` shows them.
     """
 
     kinds: tuple[RequestKind, ...] = ()

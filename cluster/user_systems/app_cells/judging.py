@@ -10,11 +10,16 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, Micros
 from cluster.failure_story.applications.driver_stops import Reach, suspect_stops
 from cluster.server_file.model import Server, ServerFile
+from cluster.telemetry.applications.work import Work
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.events import UnexpectedExit
 from cluster.telemetry.verdict import Finding, FindingKind, Verdict, decide
 from cluster.text.phrases import join_words
 from cluster.user_systems.app_cells.runs import Fault, Run, Runner
+from cluster.user_systems.application.declarations import quote_expected
+from cluster.user_systems.application.habits import learn_habits
+from cluster.user_systems.application.observation import WINDOW_US
+from cluster.user_systems.checking.problems import RECOVERY
 
 _LATER_STOP_US: Final[Micros] = 271 * MS  # irregular, so that it falls into another part of a driver's loop
 _HARMLESS_PAUSE_US: Final[Micros] = MS
@@ -58,6 +63,8 @@ def try_cell(runner: Runner, fault: Fault) -> Trial:
             run = control or run
         if result.state == "fail" and any(server.is_suite for server in runner.file.servers):
             result = _rule_out_stopped_suite(runner, fault, result)
+        if RECOVERY in result.checks and run.outcome is None:  # a simulated cell has made its own control run
+            result = _rule_out_own_outage(runner, fault, run, result)
     except (EnvironmentFailed, UsageError) as error:  # the other cells may well run
         return Trial(CellResult(state="unknown", reason=f"the run failed: {error}"))
     if result.state != "fail":
@@ -157,6 +164,30 @@ def _rule_out_restarted_driver(runner: Runner, fault: Fault, trial: Trial, drive
         f"earlier requests; let {driver} continue after an error, or use new IDs after each start"
     )
     return Trial(CellResult(state="unknown", reason=reason, exited=trial.result.exited))
+
+
+def _rule_out_own_outage(runner: Runner, fault: Fault, run: Run, result: CellResult) -> CellResult:
+    """An application can begin to fail by itself after the baseline's end, as at a quota. So run a longer baseline."""
+    status = run.records.violations[RECOVERY]
+    stalled = status.detail.stalled if status.detail else None
+    if stalled is None:
+        return result
+    failed_us = status.at_us if stalled.is_partial else stalled.succeeded_us + stalled.interval_us
+    control = runner.run_baseline(max(fault.work_us, failed_us - run.began_us) + WINDOW_US)
+    baseline = learn_habits(runner.file.servers, control.records.result.work or Work(), control.ended_us)
+    kind = stalled.kind
+    key = (kind.caller, kind.target, kind.shape)
+    answers = [stalled.error] if key in baseline.failing else []
+    for habit in baseline.habits:
+        if habit.key == key and (not habit.is_lasting or (stalled.is_partial and habit.may_fail)):
+            answers = [each for each in habit.others if each != habit.usual] or answers
+    if not answers:
+        return result
+    if checks := tuple(check for check in result.checks if check != RECOVERY):
+        return replace(result, checks=checks)
+    symptom = f"{kind.describe()} also gets {join_words(answers, 'or')} in a longer run without faults"
+    reason = f"{symptom}; if that is correct, {quote_expected(kind.target, answers)}"
+    return CellResult(state="unknown", reason=reason, exited=result.exited)
 
 
 def _rule_out_stopped_suite(runner: Runner, fault: Fault, result: CellResult) -> CellResult:

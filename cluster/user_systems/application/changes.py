@@ -36,7 +36,7 @@ _RATE_SUCCESSES_MIN: Final = 10  # with fewer, a single job decides
 
 
 class Symptom(Enum):
-    FAILING = auto()  # its requests only fail, which no control run can make right
+    FAILING = auto()  # its requests only fail
     ANSWERED = auto()  # they get other answers
     FLAKY = auto()
     SILENT_WORKER = auto()
@@ -45,6 +45,9 @@ class Symptom(Enum):
     GAVE_UP = auto()
     DROPPED = auto()
     SLOW = auto()
+
+
+Question = tuple[Key, Symptom, frozenset[str]]  # what a control run is asked about a change
 
 
 class Change(NamedTuple):
@@ -67,6 +70,10 @@ class Change(NamedTuple):
     is_final: bool = False
     answers: tuple[str, ...] = ()
     is_outage: bool = False
+
+    @property
+    def question(self) -> Question:
+        return self.habit.key, self.symptom, frozenset(self.answers)
 
 
 class Moment(NamedTuple):
@@ -196,17 +203,23 @@ class Comparison:
         is_still_sent = self._to_lab_us(activity.tries.last_us) >= self._now_us - max(habit.rest_us, TIMEOUT_US)
         # Flags and other good statuses can rightly stay changed, as `leader=false` does after a failover.
         is_rejected = all(each.startswith("3") for each in answers) or "ok" not in outcomes
-        is_proof = is_failing or (is_rejected and habit.is_lasting and self._faults.has_begun)
+        is_proof = self._is_failure_from_fault(habit) if is_failing else is_rejected and habit.is_lasting
         return Change(
             Symptom.FAILING if is_failing else Symptom.ANSWERED,
             habit,
             self._describe_answers(habit, answers, is_still_sent=is_still_sent),
-            self._advise_on_answers(habit, answers, is_failing=is_failing),
+            self._advise_on_answers(habit, answers, is_failing=is_failing, is_still_sent=is_still_sent),
             since_us=self._find_accepted_us(habit, activity) or activity.successes.last_us,
             is_final=self._has_exited(habit),
             answers=answers,
-            is_outage=is_proof and is_still_sent and habit.is_driver and bool(habit.shape),
+            is_outage=is_proof and self._faults.has_begun and is_still_sent and habit.is_driver and bool(habit.shape),
         )
+
+    def _is_failure_from_fault(self, habit: Habit) -> bool:
+        """Without a control run, a failure that begins only after the faults may as well be a quota."""
+        if self._baseline.is_presumed:
+            return not self._find(habit).successes_after
+        return habit.key not in self._baseline.failing
 
     def _is_polling(self, habit: Habit) -> bool:
         kinds = (each.kind for each in self._moment.work.stalled if each.is_polling)
@@ -221,15 +234,18 @@ class Comparison:
             symptom = f"{self._when}, {subject} still gets {got}"
         else:
             symptom = f"{subject} last got {got}, and was not sent again"
+        if self._faults.has_begun and habit.key in self._baseline.failing:
+            return f"{symptom} (it ends up failing without faults too)"
         otherwise = self._otherwise if habit.is_lasting else "at first"
         usual = f"got {habit.usual}" if habit.usual not in ("", SUCCESS) else "succeeded"
         return f"{symptom} ({otherwise}, it {usual})"
 
-    def _advise_on_answers(self, habit: Habit, answers: Sequence[str], *, is_failing: bool) -> str:
+    def _advise_on_answers(self, habit: Habit, answers: Sequence[str], *, is_failing: bool, is_still_sent: bool) -> str:
         longer = f"to see whether it recovers, let {habit.caller} work for longer"
         if is_failing and self._has_exited(habit):
             return longer
-        if is_failing and habit.shape:
+        may_be_intended = is_still_sent and (habit.is_driver or habit.key in self._baseline.failing)
+        if is_failing and habit.shape and not may_be_intended:
             return f"if the application may do without it, {quote_optional(habit.target, [habit.shape])}"
         line = quote_expected(self._find_target(habit, answers), answers)
         return f"{longer}, or if that is correct, {line}" if self._has_exited(habit) else f"if that is correct, {line}"

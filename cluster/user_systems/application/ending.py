@@ -1,5 +1,6 @@
 """`Ending`: the last steps of an application's run, from the end of the faults to its result."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -11,8 +12,9 @@ from cluster.telemetry.applications.activity import Baseline
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.user_systems.application.exits import ExitPolicy
 from cluster.user_systems.application.faults import AFTERMATH_US, FaultHistory
-from cluster.user_systems.application.habits import learn_habits, list_silent_workers
+from cluster.user_systems.application.habits import Key, count_successes, learn_habits, list_silent_workers
 from cluster.user_systems.application.observation import WINDOW_US, RecoveryObservation
+from cluster.user_systems.application.recovery import WAIT_MAX_US
 from cluster.user_systems.application.restarts import RestartTest
 from cluster.user_systems.application.runtime import Runtime, Wait
 from cluster.user_systems.protocol.control import Problem, ProblemKind
@@ -76,11 +78,20 @@ class Ending:
         if self._observation:
             yield from self._observation.list_last_steps(is_violated=is_violated)
 
-    def list_control_steps(self, runtime: Runtime) -> Iterator[Wait]:
-        """Learn the habits. A worker that stops even without faults keeps its habit if work was waiting for it."""
-        earlier = runtime.read_work()
-        yield Wait(WINDOW_US)
-        work = runtime.read_work()
+    def list_control_steps(self, runtime: Runtime, goal: Counter[Key]) -> Iterator[Wait]:
+        """Learn the habits. A worker that stops even without faults keeps its habit if work was waiting for it.
+
+        `goal` has the successes of the other run. With fewer, this one could stop short of a quota.
+        """
+        earlier = work = runtime.read_work()
+        for _ in range(WAIT_MAX_US // WINDOW_US):
+            earlier = work
+            yield Wait(WINDOW_US)
+            work = runtime.read_work()
+            missing = goal - count_successes(earlier)
+            progress = count_successes(work) - count_successes(earlier)
+            if not missing & progress:
+                break
         finished = self._exits.list_ended_tables()
         learned = learn_habits(self._servers, work, runtime.now_us(), finished, earlier)
         silent = list_silent_workers(self._servers, work, runtime.now_us())

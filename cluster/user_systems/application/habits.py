@@ -19,8 +19,9 @@ from cluster.server_file.model import Server
 from cluster.telemetry.applications.activity import Activity, Baseline, Habit, Pace
 from cluster.telemetry.applications.work import Work
 from cluster.user_systems.application.activity import NOTHING, STATUSES_MAX
+from cluster.user_systems.application.declarations import Declarations
 from cluster.user_systems.application.faults import FaultHistory
-from cluster.user_systems.application.kinds import RECURRING_MIN
+from cluster.user_systems.application.kinds import RECURRING_MIN, generalize
 
 _REST_MIN_US: Final[Micros] = 2 * SECOND  # in real time, a busy machine can hold up any program for a second
 _REST_FACTOR: Final = 1.5  # a loop's next pause can be somewhat longer than any so far
@@ -93,7 +94,21 @@ def learn_habits(
             habit = replace(habit, share=successes[activity.key] / driven_count)
         if habit.shape or habit.is_driver or habit.is_steady or habit.is_endless:
             habits.append(habit)
-    return Baseline(tuple(habits))
+    return Baseline(tuple(habits), failing=_list_failing(servers, work))
+
+
+def _list_failing(servers: Sequence[Server], work: Work) -> tuple[Key, ...]:
+    """A shape that has never succeeded may be unique, as `GET /users/alice` is, so it also stands for its family."""
+    declarations = Declarations(servers)
+    keys = []
+    for failing in work.failing:
+        kind = failing.kind
+        if declarations.is_expected(kind.target, failing.error):
+            continue
+        keys.append((kind.caller, kind.target, kind.shape))
+        if not kind.succeeded:
+            keys.append((kind.caller, kind.target, generalize(kind.shape)))
+    return tuple(dict.fromkeys(keys))
 
 
 def _learn(activity: Activity, roles: Roles, driven_us: Micros, ended_us: Micros) -> Habit:

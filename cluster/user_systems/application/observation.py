@@ -13,7 +13,7 @@ from cluster.telemetry.applications.work import StalledKind
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.text.phrases import join_words
-from cluster.user_systems.application.changes import Change, Comparison, Moment, Symptom
+from cluster.user_systems.application.changes import Change, Comparison, Moment, Question, Symptom
 from cluster.user_systems.application.declarations import Declarations
 from cluster.user_systems.application.evidence import SUCCESSES_MIN
 from cluster.user_systems.application.exits import ExitPolicy
@@ -34,7 +34,7 @@ from cluster.user_systems.protocol.control import Problem, ProblemKind
 WINDOW_US: Final[Micros] = 8 * SECOND  # in which rates are compared; it fits into the trial of a cell
 # Most changes end with the caller's next timeout, and waiting for that costs far less than a control run.
 _CONTROL_AFTER_US: Final[Micros] = 10 * SECOND
-_CONTROLS_MAX: Final = 3  # a later one is for an answer that appeared during the wait
+_CONTROLS_MAX: Final = 3  # before the wait ends; a later one is for an answer that has appeared meanwhile
 _WORKER_SYMPTOMS: Final = (Symptom.SILENT_WORKER, Symptom.IDLE_WORKER)
 
 
@@ -63,7 +63,8 @@ class RecoveryObservation:
         self._began_us = runtime.now_us()
         self._work = runtime.read_work()
         self._baseline = self._choose_baseline()
-        self._controlled: set[tuple[Key, Symptom, frozenset[str]]] = set()
+        self._controlled: set[Question] = set()  # of the changes that have lasted since a control run
+        self._controls_us: list[Micros] = []
         self._windows: list[Counter[Key]] = []
         self._window_start = self._began_us, count_successes(self._work)
         self._early_tasks: dict[str, int] | None = None  # of each table, at the end of the first window
@@ -99,17 +100,21 @@ class RecoveryObservation:
             self._work = self._runtime.read_work()
             recovery = self._assess()
             self._changes = self._compare()
+            changed = {change.habit.key for change in self._changes}
+            self._controlled = {question for question in self._controlled if question[0] in changed}
             is_overdue = any(map(self._is_overdue, self._changes))
-            if self._learn_from_control():
+            if self._is_control_due() and self._learn_from_control():
                 troubled_us = 0 if is_overdue else troubled_us  # it may have been no trouble at all
                 continue
-            if recovery.find_outage() or self._find_stopped():
+            if self._find_stopped():
                 break
             reason = recovery.explain_wait() or self._explain_wait()
             if reason and not self._is_on_trial and (is_overdue or recovery.explain_wait()):
                 troubled_us = self._now_us + POLL_US
             reason = reason or self._explain_lack_of_work(troubled_us)
-            if not reason and not self._is_on_trial:
+            if recovery.find_outage() or not (reason or self._is_on_trial):
+                if self._needs_last_control(recovery) and self._learn_from_control():
+                    continue
                 break
             first_reason = first_reason or ("" if self._is_on_trial else reason)
             yield Wait(POLL_US, reason=first_reason or "waiting to see whether the application keeps working")
@@ -137,8 +142,12 @@ class RecoveryObservation:
 
     def _is_required(self, stalled: StalledKind) -> bool:
         kind = stalled.kind
-        is_expected = self._declarations.is_expected(kind.target, stalled.error)
-        return not is_expected and not self._declarations.is_optional(kind.caller, kind.target, kind.shape)
+        key = (kind.caller, kind.target, kind.shape)
+        if key in self._baseline.failing:  # no fault is to blame, and `Comparison` asks whether that is intended
+            return False
+        return not self._declarations.is_expected(kind.target, stalled.error) and not self._declarations.is_optional(
+            *key
+        )
 
     def _compare(self) -> list[Change]:
         now_us = self._runtime.now_us()
@@ -156,20 +165,39 @@ class RecoveryObservation:
     def _count_tasks(self) -> dict[str, int]:
         return {activity.caller: activity.tasks for activity in self._work.activities if not activity.shape}
 
-    def _learn_from_control(self) -> bool:
-        """Replace the habits by those of a control run, if the first change has lasted and none has seen it yet."""
-        run_control = self._runtime.run_control
-        if run_control is None or not self._changes or not self._options.observes_recovery:
+    def _is_control_due(self) -> bool:
+        """Return whether the first change has lasted, and no control run has seen it yet."""
+        if not self._changes or len(self._controls_us) >= _CONTROLS_MAX:
             return False
         change = self._changes[0]
-        question = (change.habit.key, change.symptom, frozenset(change.answers))
-        if change.symptom is Symptom.FAILING or question in self._controlled or len(self._controlled) >= _CONTROLS_MAX:
+        if change.question in self._controlled:
             return False
         due_us = max(self._trial_end_us, self._faults.to_lab_us(self._began_us)) + _CONTROL_AFTER_US
-        if not change.is_final and self._now_us < min(due_us, self._find_deadline_us(change)):
+        return change.is_final or self._now_us >= min(due_us, self._find_deadline_us(change))
+
+    def _needs_last_control(self, recovery: Recovery) -> bool:
+        """An application can begin to fail by itself at any time, so a control run must reach the failure's start."""
+        if self._now_us in self._controls_us:
             return False
-        self._controlled.add(question)
-        if control := run_control():
+        if recovery.find_outage():  # it began before the last fault ended, and so within any control run
+            return not self._controls_us
+        change = self._find_lasting_change() or next(iter(self._changes), None)
+        if change is None:
+            return False
+        if change.symptom is Symptom.FLAKY:  # nothing shows where the fault's errors end, and its own begin
+            return True
+        return change.is_outage and change.question not in self._controlled
+
+    def _learn_from_control(self) -> bool:
+        """Replace the habits by those of a control run. Return False if this kind of run has none."""
+        run_control = self._runtime.run_control
+        if run_control is None or not self._options.observes_recovery:
+            return False
+        self._controls_us.append(self._now_us)
+        self._controlled.update(change.question for change in self._changes[:1])
+        successes = count_successes(self._work)
+        goal = Counter({change.habit.key: successes[change.habit.key] for change in self._changes if change.answers})
+        if control := run_control(goal):
             self._baseline = self._select_habits(replace(control, trial_us=self._baseline.trial_us))
         return True
 
@@ -230,9 +258,12 @@ class RecoveryObservation:
         if has_worked and delay_us > AFTERMATH_US and not (self._changes or self._unproven.text):
             self.notes.append(f"the application needed {delay_us // SECOND} s after the last fault to work as before")
 
-    def _find_lasting_outage(self) -> Problem | None:
+    def _find_lasting_change(self) -> Change | None:
         outages = (each for each in self._changes if each.is_outage and self._now_us >= self._find_deadline_us(each))
-        change = next(outages, None)
+        return next(outages, None)
+
+    def _find_lasting_outage(self) -> Problem | None:
+        change = self._find_lasting_change()
         if change is None:
             return None
         habit = change.habit

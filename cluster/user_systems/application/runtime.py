@@ -1,11 +1,13 @@
 """What the last steps of an application's run need from real time and from simulation."""
 
+from collections import Counter
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.applications.activity import Baseline
 from cluster.telemetry.applications.work import Work
+from cluster.user_systems.application.habits import Key
 from cluster.user_systems.protocol.control import Problem
 
 POLL_US: Final[Micros] = 500 * MS  # in real time, the counts arrive no more often
@@ -25,8 +27,8 @@ class Runtime(NamedTuple):
     Attributes:
         are_ready: It ignores the programs that stay down.
         restart: Kills a program, and starts it again. That is no fault.
-        run_control: Repeats the run so far without its faults, and a little longer. It returns None if that fails.
-            Real time has none.
+        run_control: Repeats the run so far without its faults, and a little longer. It also tries to exceed the given
+            numbers of successes. It returns None if that fails. Real time has none.
     """
 
     now_us: Callable[[], Micros]
@@ -37,4 +39,4 @@ class Runtime(NamedTuple):
     restart: Callable[[NodeId], None]
     read_work: Callable[[], Work]
     report: Callable[[Problem], None]
-    run_control: Callable[[], Baseline | None] | None = None
+    run_control: Callable[[Counter[Key]], Baseline | None] | None = None

@@ -8,10 +8,13 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.applications.work import NO_RESPONSE, StalledKind
+from cluster.telemetry.applications.work import NO_RESPONSE, FailingKind, StalledKind
 from cluster.user_systems.application.kinds import RECURRING_MIN, KindState, generalize
 
 _BLOCKED_US: Final[Micros] = 10 * SECOND  # longer than a broken server usually takes to return its error
+_FAILING_US: Final[Micros] = (
+    5 * SECOND
+)  # without a success, which chance does not explain; a control's window is longer
 
 
 def list_standbys(kinds: Sequence[KindState]) -> list[KindState]:
@@ -61,6 +64,17 @@ def list_stalled(kinds: Sequence[KindState], standbys: Container[KindState], now
             described = replace(described, poll_timeouts=0)
         stalled.append(described)
     return tuple(stalled)
+
+
+def list_failing(kinds: Sequence[KindState], standbys: Container[KindState], now_us: Micros) -> tuple[FailingKind, ...]:
+    """Return the kinds that only fail at the end of a run without faults."""
+    failing = []
+    for kind in kinds:
+        failures = kind.failures_before + kind.aftermath.failed_connections
+        has_timed_out = kind.failed_us and kind.has_recurred and kind not in standbys and not _is_blocking(kind, kinds)
+        if (failures or has_timed_out) and kind.error and now_us - kind.last_success_us >= _FAILING_US:
+            failing.append(FailingKind(kind=kind.copy_counts(), failures=failures, error=kind.error))
+    return tuple(failing)
 
 
 def _merge_unique_shapes(kinds: Sequence[KindState]) -> Iterator[KindState]:

@@ -33,7 +33,7 @@ from cluster.user_systems.application.activity import NOTHING, SUCCESS, Activity
 from cluster.user_systems.application.faults import FaultHistory
 from cluster.user_systems.application.kinds import Aftermath, Attempt, KindState, Route, generalize
 from cluster.user_systems.application.new_work import NewWork
-from cluster.user_systems.application.stalls import list_stalled, list_standbys
+from cluster.user_systems.application.stalls import list_failing, list_stalled, list_standbys
 from cluster.user_systems.decoding.model import LOGIN, Blocking, Request, RequestEvent
 
 # A caller that closes its socket sooner has not timed out: it ignores the response, or has closed only one half.
@@ -309,6 +309,7 @@ class WorkTally:
             kinds=tuple(kind.copy_counts() for kind in kinds),
             strikes=tuple(dict.fromkeys(strikes)),
             stalled=list_stalled(kinds, standbys, now_us) if self.faults.has_begun else (),
+            failing=() if self.faults.has_begun else list_failing(kinds, standbys, now_us),
             activities=self._activities.summarize(waiting, waiting_tables, self._new_work, now_us),
             has_faults=self.faults.has_begun,
             has_met_fault=any(kind.has_met_fault for kind in working),

@@ -20,6 +20,7 @@ from cluster.telemetry.events import Event, FaultBegan
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.verdict import Verdict
 from cluster.user_systems.application.aims import Aims
+from cluster.user_systems.application.habits import Key
 from cluster.user_systems.application.restarts import RESTART_REASON
 from cluster.user_systems.application.runtime import Runtime, Wait
 from cluster.user_systems.programs.target import action_process_name
@@ -241,10 +242,11 @@ class ServerRun(Run):
         self._nodes.hold_down(node, RESTART_REASON)
         self._nodes.release(node)
 
-    def _run_control(self) -> Baseline | None:
+    def _run_control(self, goal: Counter[Key]) -> Baseline | None:
         """This run's programs wait for their next turn meanwhile, so they notice nothing."""
         launcher = self._launcher._replace(debugger=None, turns_before_hang=None, cutoff=None, log_setup_step=None)
         control = _ControlRun(launcher, remove_faults(self._setup, self._elapsed_us), None, None, None)
+        control.goal = goal
         directory = TemporaryDirectory(prefix="faultline-sim-", dir=self._engine.sandbox.root.parent)
         with directory as data_dir, closing(control.trace), suppress(EnvironmentFailed, UsageError):
             control.run(Path(data_dir))
@@ -389,10 +391,11 @@ class ServerRun(Run):
 class _ControlRun(ServerRun):
     """A run without faults, which only learns the application's habits."""
 
+    goal: Counter[Key]
     baseline: Baseline | None = None
 
     def _end_application(self) -> None:
         ending = self._checkers.application.ending
-        self._perform(ending.list_control_steps(self._build_runtime()))
+        self._perform(ending.list_control_steps(self._build_runtime(), self.goal))
         self.baseline = ending.control
         raise RunStopped("a control run needs no checks")

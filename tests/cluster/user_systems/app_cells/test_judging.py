@@ -7,13 +7,13 @@ from msgspec.structs import replace
 
 from cluster.core.types import SECOND
 from cluster.sim.sweep.engines import serial_engine
-from cluster.telemetry.applications.work import RequestKind, Work
+from cluster.telemetry.applications.work import FailingKind, RequestKind, StalledKind, Work
 from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, UnexpectedExit
 from cluster.telemetry.verdict import RunVerdict, Verdict
-from cluster.user_systems.app_cells.judging import CellResult, judge_run
-from cluster.user_systems.app_cells.runs import Run
+from cluster.user_systems.app_cells.judging import CellResult, judge_run, try_cell
+from cluster.user_systems.app_cells.runs import Fault, Run
 from cluster.user_systems.app_cells.sweep import TableOptions, TableSweep
 from cluster.user_systems.app_cells.unseen import UnseenRoute
 from tests.cluster.user_systems.app_cells.traffic import DB, FILE, USER, Traffic
@@ -52,6 +52,22 @@ def test_cell_that_ends_unlike_the_baseline_proves_nothing():
     )
     expected = CellResult(state="unknown", reason="it is not sent", is_changed=True, dropped=detail.values)
     assert judge_run(FILE, run) == expected
+
+
+@pytest.mark.parametrize(("fails_by_itself", "state"), [(False, "fail"), (True, "unknown")])
+def test_outage_in_real_time_is_compared_with_a_baseline_that_outlasts_its_start(fails_by_itself, state):
+    stalled = StalledKind(kind=RECOVERED, nodes=(USER, DB), succeeded_us=20 * SECOND, interval_us=SECOND, error="507")
+    outage = CheckStatusChanged(110 * SECOND, "recovery", "violated", "fails", 0, ViolationDetail(stalled=stalled))
+
+    def run_baseline(work_us):
+        has_failed = fails_by_itself and work_us > 21 * SECOND
+        failing = (FailingKind(kind=RECOVERED, failures=9, error="507"),) if has_failed else ()
+        return Run(items=[RunChecked(work_us, work=Work(failing=failing))], verdict=Verdict.PASS, reason="")
+
+    runner = SimpleNamespace(file=FILE, run_baseline=run_baseline, run_cell=lambda _: build_run([RECOVERED], outage))
+    result = try_cell(runner, Fault(verb="crash", targets=(DB,), at_us=SECOND, tail_us=SECOND)).result
+    assert result.state == state
+    assert result.reason.endswith("add `expect_status = [507]` to [server.db]") == fails_by_itself
 
 
 def sweep(*only, file=FILE, **baseline):

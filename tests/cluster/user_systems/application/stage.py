@@ -41,6 +41,7 @@ class Stage:
         options = {"has_refined_recovery": True, "observes_recovery": True, **options}
         options = UserNodeOptions(command=(), init_timeout_us=30 * SECOND, **options)
         self.servers = servers
+        self.declared = declared
         self.exits = ExitPolicy(servers, self.faults, options, is_application=True)
         self.ending = Ending(servers, self.faults, self.exits, options)
         self.down = set()
@@ -111,8 +112,8 @@ class Stage:
         self._perform(self.ending.list_last_steps(is_violated=False), drive)
         return "".join(problem.text for problem in self.problems if problem.kind is ProblemKind.DEAD)
 
-    def end_control(self, drive):
-        self._perform(self.ending.list_control_steps(self._build_runtime(None)), drive)
+    def end_control(self, drive, goal):
+        self._perform(self.ending.list_control_steps(self._build_runtime(None), goal), drive)
         return self.ending.control
 
     def _build_runtime(self, run_control):

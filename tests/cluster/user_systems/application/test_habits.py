@@ -67,12 +67,12 @@ def end(stage, act, control=None):
     """Return the violation or the doubt, and the seconds since the fault. `control` acts in the control runs."""
     stage.control_count = 0
 
-    def run_control():
+    def run_control(goal):
         stage.control_count += 1
-        other = Stage()
+        other = Stage(declared=stage.declared)
         while other.now_us < stage.now_us:
             play(other, control, 1)
-        return other.end_control(lambda: control(other))
+        return other.end_control(lambda: control(other), goal)
 
     violation = stage.end(lambda: act(stage), run_control if control else None)
     return (f"violation: {violation}" if violation else stage.doubt), round(stage.since_fault_s)
@@ -352,6 +352,68 @@ def test_answer_that_the_control_also_reaches_is_normal_unless_it_shuts_the_call
 def test_leak_that_shows_late_in_the_trial_is_a_violation():
     result, _ = end(strike(order), lambda stage: order(stage, 201 if stage.since_fault_s < 9 else 500))
     assert result == "violation: `POST /orders` from user to api has not succeeded for 90 s: it gets 500"
+
+
+def count_orders(stage):
+    return sum(kind.succeeded + kind.failed for kind in stage.work.kinds)
+
+
+def fail_by_itself(has_begun, statuses=(507,)):
+    """Return a shop that gives these statuses in turn, once `has_begun` holds."""
+
+    def act(stage):
+        for status in statuses if has_begun(stage) else (201,):
+            order(stage, status)
+
+    return act
+
+
+@pytest.mark.parametrize("is_cell", [False, True])
+@pytest.mark.parametrize("quota", [3, 12, 14, 24], ids=["at the cell's fault", "at the fault", "after it", "later"])
+def test_request_that_ends_up_failing_without_faults_too_is_no_violation(is_cell, quota):
+    shop = fail_by_itself(lambda stage: count_orders(stage) >= quota)
+
+    def begin(**options):
+        if is_cell:
+            return run_until_fault(shop, 3, baseline=learn(order), is_cell=True, **options)
+        return run_until_fault(shop, **options)
+
+    result, _ = end(begin(), shop, control=shop)
+    assert not result.startswith("violation")
+    assert result.endswith("add `expect_status = [507]` to [server.api]")
+    assert end(begin(declared={"api": {"expected_statuses": ("507",)}}), shop, control=shop)[0] == ""
+
+
+def test_failure_that_only_a_fault_causes_is_a_violation_even_if_the_control_reaches_its_quota():
+    stage = run_until_fault(order, declared={"api": {"expected_statuses": ("507",)}})
+    result, _ = end(stage, answer({"status": 500}), control=fail_by_itself(lambda stage: count_orders(stage) >= 20))
+    assert result.startswith("violation: `POST /orders` from user to api only failed")
+
+
+def test_failure_that_begins_after_the_faults_is_unexplained_without_a_control():
+    stage = run_until_fault(order)
+    order(stage)
+    result, _ = end(stage, answer({"status": 507}))
+    assert not result.startswith("violation")
+    assert result.endswith("add `expect_status = [507]` to [server.api]")
+
+
+def test_control_run_does_as_much_work_as_the_run_that_it_explains():
+    shop = fail_by_itself(lambda stage: count_orders(stage) >= 200)
+    result, _ = end(run_until_fault(shop), lambda stage: [shop(stage) for _ in range(10)], control=shop)
+    assert "(it ends up failing without faults too)" in result
+
+
+@pytest.mark.parametrize("statuses", [(201, 500), (500,)], ids=["at times", "always"])
+def test_control_run_reaches_a_failure_that_begins_during_the_wait(statuses):
+    shop = fail_by_itself(lambda stage: stage.now_us >= 50 * SECOND, statuses)
+
+    def recover_slowly(stage):
+        if stage.now_us < 60 * SECOND:
+            order(stage, 500)
+        shop(stage)
+
+    assert end(run_until_fault(shop), recover_slowly, control=shop)[0] == ""
 
 
 def test_request_that_is_given_up_is_not_said_to_fail_still():
