@@ -29,7 +29,7 @@ class LinKv(Workload):
         self._last_value = 0
         self._last_seen: dict[str, int] = {}  # by key, so that a compare-and-set often succeeds
         self._final_cas_attempts = _FINAL_CAS_ROUNDS * len(nodes)  # how many remain; 0 once any has succeeded
-        # One server's refusal says nothing about the others. Once any has compared a value, `cas` is required of all.
+        # One server's refusal says nothing about the others. Once any has tried a `cas`, it is required of all.
         self._is_cas_optional = options.has_server_rules
         self._without_cas: set[NodeId] = set()
 
@@ -67,7 +67,7 @@ class LinKv(Workload):
             return False
         if code == ErrorCode.NOT_SUPPORTED:
             self._without_cas.add(client.node)
-        elif code in (ErrorCode.KEY_DOES_NOT_EXIST, ErrorCode.PRECONDITION_FAILED):
+        elif code in (ErrorCode.KEY_DOES_NOT_EXIST, ErrorCode.PRECONDITION_FAILED, ErrorCode.TXN_CONFLICT):
             self._require_cas()
         return code == ErrorCode.NOT_SUPPORTED
 

@@ -84,6 +84,7 @@ def test_store_without_cas_passes_after_one_attempt(run):
         ("f == 'cas' and dict(code=11)", {}, "vacuous"),
         ("f != 'read' and dict(code=10)", {}, "vacuous"),
         ("f == 'cas' and dict(code=10 if age > 2 else 22)", {}, "violation"),  # it has refused matching values
+        ("f == 'cas' and dict(code=10 if age > 2 else 30)", {}, "vacuous"),  # a conflict shows that it has a cas
         ("f == 'cas' and dict(code=10)", {"has_server_rules": False}, "vacuous"),
     ],
 )
