@@ -322,14 +322,16 @@ def _list_warnings(plan: SweepPlan, totals: ProgramTotals, verdict: RunVerdict) 
         text = _describe_seeds(totals, inconclusive) if inconclusive in totals.verdicts else ""
         if text and text != verdict.reason:
             warnings.append(RunWarning(f"{inconclusive}_seeds", text))
-    missing = [kind for kind in plan.fault_kinds if not totals.faults[kind]]
+    # Each seed picks only some of the default kinds, so a short sweep is expected to miss several.
+    has_no_faults = verdict.code is ExitCode.PASS and not totals.faults.total()
+    missing = [kind for kind in (plan.fault_kinds if has_no_faults else plan.named_kinds) if not totals.faults[kind]]
     if plan.exploration:  # its coverage names the missing kinds
         warnings += [
             RunWarning("node_warning", f"the action {name} never succeeded: {each.text} (seed {each.first_seed})")
             for name, each in totals.action_failures.items()
             if not totals.faults[name] and not totals.violations
         ]
-    elif missing and (verdict.code is ExitCode.PASS or plan.named_kinds) and not totals.groups:
+    elif missing and not totals.groups:
         warnings.append(RunWarning("fault_not_injected", f"no fault of these kinds was injected: {', '.join(missing)}"))
     is_probed = kind_of(plan.options.servers).can_find_leader
     if is_probed and totals.has_struck_leader and not totals.leader_changes and verdict.code is not ExitCode.VIOLATION:

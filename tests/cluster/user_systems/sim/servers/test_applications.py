@@ -51,6 +51,14 @@ def test_sweep_finds_and_shrinks_a_double_charge_and_passes_its_fix(tmp_path):
     assert not [note for note in fixed.details["notes"] if "leader" in note or "workload" in note]
 
 
+def test_short_sweep_does_not_warn_of_a_default_fault_that_no_seed_has_picked(tmp_path):
+    path = tmp_path / "shop.toml"
+    path.write_text(describe_shop())
+    report = faultline.simulate(servers=path, params={"idempotent": 1}, seeds=range(1), duration=5)
+    assert "latency" not in report.details["faults"]
+    assert (report.verdict, report.details["warnings"]) == ("pass", [])
+
+
 def test_random_faults_never_stop_a_driver(run):
     outcomes = [
         run(describe_shop(), seed=seed, for_s=12, faults="pause,crash,power", idempotent=1) for seed in range(3)
