@@ -58,6 +58,10 @@ class RequestKind(msgspec.Struct, kw_only=True):
     errors: dict[str, int] = {}
 
     @property
+    def key(self) -> tuple[str, str, str]:
+        return self.caller, self.target, self.shape
+
+    @property
     def is_work(self) -> bool:
         return self.purpose in ("real", "undecoded")
 
@@ -127,6 +131,7 @@ class Work(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         has_met_fault: Whether any real request was sent, or was still waiting, after the first fault had begun.
         failing: Takes the place of `stalled` in a run without faults.
+        startup: The caller, target and shape of each kind that was sent only by programs that were starting again.
         doubt, change, dropped: Only recordings up to 0.11.0 have them, and only `export` shows them.
     """
 
@@ -140,6 +145,7 @@ class Work(msgspec.Struct, frozen=True, kw_only=True):
     doubt: str = ""
     change: str = ""
     dropped: tuple[str, ...] = ()
+    startup: tuple[tuple[str, str, str], ...] = ()
 
     def document(self) -> dict[str, object]:
         """Return the fields of a JSON report."""

@@ -176,10 +176,9 @@ def _rule_out_own_outage(runner: Runner, fault: Fault, run: Run, result: CellRes
     control = runner.run_baseline(max(fault.work_us, failed_us - run.began_us) + WINDOW_US)
     baseline = learn_habits(runner.file.servers, control.records.result.work or Work(), control.ended_us)
     kind = stalled.kind
-    key = (kind.caller, kind.target, kind.shape)
-    answers = [stalled.error] if key in baseline.failing else []
+    answers = [stalled.error] if kind.key in baseline.failing else []
     for habit in baseline.habits:
-        if habit.key == key and (not habit.is_lasting or (stalled.is_partial and habit.may_fail)):
+        if habit.key == kind.key and (not habit.is_lasting or (stalled.is_partial and habit.may_fail)):
             answers = [each for each in habit.others if each != habit.usual] or answers
     if not answers:
         return result

@@ -10,12 +10,14 @@ import msgspec
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.server_file.model import Server, ServerFile
+from cluster.telemetry.applications.work import Work
 from cluster.text.phrases import format_ordinal
 from cluster.user_systems.app_cells.labels import name_rows, name_statement
 from cluster.user_systems.app_cells.runs import Fault, Run
 from cluster.user_systems.app_cells.startup import list_startup_reads
 from cluster.user_systems.app_cells.units import Unit, list_units
-from cluster.user_systems.application.declarations import Declarations, quote_optional
+from cluster.user_systems.application.declarations import Declarations
+from cluster.user_systems.application.evidence import describe_unused_servers
 from cluster.user_systems.application.patterns import Pattern, Write
 from cluster.user_systems.application.points import Point
 
@@ -376,19 +378,10 @@ class _Planner:
         return list(dict.fromkeys(gaps))
 
     def _list_unused_servers(self) -> Iterator[Gap]:
-        """A form that rejects every request with the status 200 never reaches its database, whose checks then pass."""
-        used = set()
-        for kind in self._counted_kinds:
-            if kind.is_work or kind.purpose == "one-way":
-                used |= {kind.caller, kind.target}
-        for route in self._baseline.unseen:
-            used |= {route.caller, route.target}
-        for server in self._servers.values():
-            if server.proxied and not (server.group in used or server.is_driver or server.is_optional):
-                advice = f"make the drivers' requests reach it or, if they need not, {quote_optional(server.group)}"
-                yield Gap(
-                    f"the application to {server.group}", f"{server.group} was given no work; {advice}", is_unused=True
-                )
+        unseen = [table for route in self._baseline.unseen for table in (route.caller, route.target)]
+        work = self._baseline.records.result.work or Work()
+        for table, reason in describe_unused_servers(list(self._servers.values()), work, unseen).items():
+            yield Gap(f"the application to {table}", reason, is_unused=True)
 
     def _list_unseen_traffic(self) -> Iterator[Gap]:
         suites = {server.group for server in self._servers.values() if server.is_suite}

@@ -26,7 +26,6 @@ from cluster.user_systems.app_cells.story import CellStory, Line, tell_story
 from cluster.user_systems.app_cells.table import Failure, Table
 from cluster.user_systems.application.ending import SETTLE_US
 from cluster.user_systems.application.habits import learn_habits
-from cluster.user_systems.checking.checkers import NO_CHECK_NOTE
 
 WORK_US: Final[Micros] = 10 * SECOND  # a task that runs every 5 s is seen, and one request a second is enough work
 PAUSE_US: Final[Micros] = 35 * SECOND  # just over the commonest lease
@@ -105,7 +104,7 @@ class TableSweep:
         """Return the baseline, or None if it has stopped the table."""
         table = self.table
         baseline = self._runner.run_baseline(self._options.work_us)
-        table.remarks += [note for note in baseline.records.result.notes if note != NO_CHECK_NOTE]  # under "not tried"
+        table.remarks += baseline.records.result.notes
         table.unseen = baseline.unseen
         table.stop = self._judge_baseline(baseline)
         # The warning about that exit would repeat the story, and in real time name a log that has been deleted.

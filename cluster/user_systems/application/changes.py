@@ -223,7 +223,7 @@ class Comparison:
 
     def _is_polling(self, habit: Habit) -> bool:
         kinds = (each.kind for each in self._moment.work.stalled if each.is_polling)
-        return any((kind.caller, kind.target, kind.shape) == habit.key for kind in kinds)
+        return any(kind.key == habit.key for kind in kinds)
 
     def _describe_answers(self, habit: Habit, answers: Sequence[str], *, is_still_sent: bool) -> str:
         subject = habit.describe() if habit.shape else f"each request of {habit.caller}"

@@ -1,6 +1,6 @@
 """Decides whether an application whose checks pass has earned that verdict, and says what the run has not shown."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
 from cluster.server_file.model import Server
@@ -106,6 +106,23 @@ class Evidence(NamedTuple):
         if self._explain_lack_of_work() is None:
             notes += _describe_refused(self.work.kinds)
         return notes
+
+
+def describe_unused_servers(servers: Sequence[Server], work: Work, also_used: Iterable[str]) -> dict[str, str]:
+    """Return the reason and the advice for each table with a proxy port that has had no part in the work.
+
+    A form that rejects every request with the status 200 never reaches its database, whose checks then pass.
+    """
+    used = set(also_used)
+    for kind in work.kinds:
+        if (kind.is_work or kind.purpose == "one-way") and kind.key not in work.startup:
+            used |= {kind.caller, kind.target}
+    unused = {}
+    for server in servers:
+        if server.proxied and not (server.group in used or server.is_driver or server.is_optional):
+            advice = f"make the drivers' requests reach it or, if they need not, {quote_optional(server.group)}"
+            unused[server.group] = f"{server.group} was given no work; {advice}"
+    return unused
 
 
 def _is_error(activity: Activity, answer: str, declarations: Declarations) -> bool:

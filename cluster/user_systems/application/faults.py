@@ -10,6 +10,7 @@ NEMESIS: Final = "nemesis"  # the `FaultBegan.by` of a random fault
 AFTERMATH_US: Final[Micros] = 6 * SECOND  # a request that a fault has lost can time out this long after the fault
 # These can damage what earlier requests have stored, so they test something even after the last request.
 DAMAGING_VERBS: Final = frozenset(("crash", "power", "stop", "wipe", "disk", "action"))
+RESTARTING_VERBS: Final = ("crash", "power", "stop")
 
 
 class FaultHistory:

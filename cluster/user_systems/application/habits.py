@@ -105,7 +105,7 @@ def _list_failing(servers: Sequence[Server], work: Work) -> tuple[Key, ...]:
         kind = failing.kind
         if declarations.is_expected(kind.target, failing.error):
             continue
-        keys.append((kind.caller, kind.target, kind.shape))
+        keys.append(kind.key)
         if not kind.succeeded:
             keys.append((kind.caller, kind.target, generalize(kind.shape)))
     return tuple(dict.fromkeys(keys))

@@ -65,6 +65,7 @@ class KindState:
     has_recurred: bool = False  # whether it has succeeded twice without a fault in between
     was_timing_out: bool = False  # whether its callers were already giving up on it when the first fault began
     has_met_fault: bool = False
+    is_startup: bool = True  # whether each request has only repeated one of its caller's first start
     has_found_data: bool = False
     has_found_nothing: bool = False
 

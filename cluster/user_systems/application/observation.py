@@ -142,12 +142,10 @@ class RecoveryObservation:
 
     def _is_required(self, stalled: StalledKind) -> bool:
         kind = stalled.kind
-        key = (kind.caller, kind.target, kind.shape)
-        if key in self._baseline.failing:  # no fault is to blame, and `Comparison` asks whether that is intended
+        if kind.key in self._baseline.failing:  # no fault is to blame, and `Comparison` asks whether that is intended
             return False
-        return not self._declarations.is_expected(kind.target, stalled.error) and not self._declarations.is_optional(
-            *key
-        )
+        is_expected = self._declarations.is_expected(kind.target, stalled.error)
+        return not is_expected and not self._declarations.is_optional(*kind.key)
 
     def _compare(self) -> list[Change]:
         now_us = self._runtime.now_us()
@@ -271,7 +269,7 @@ class RecoveryObservation:
             detail = ViolationDetail(stuck_since_us=change.since_us, is_driver=True)
             text = f"{change.text}, although it goes on without faults"
             return Problem(self._find_node(habit.caller), ProblemKind.DEAD, text, detail=detail)
-        kind = next(each for each in self._work.kinds if (each.caller, each.target, each.shape) == habit.key)
+        kind = next(each for each in self._work.kinds if each.key == habit.key)
         error = join_words(change.answers, "or")
         if change.symptom is Symptom.ANSWERED and habit.usual:
             error += f", instead of {habit.usual}"

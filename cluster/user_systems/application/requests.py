@@ -279,8 +279,8 @@ class RequestReader:
             self._count_gaps()
 
     def _count_one_way(self, now_us: Micros) -> None:
-        if self._tally.is_counting and not self._is_counted_as_one_way:
-            self._is_counted_as_one_way = True
+        if not self._is_counted_as_one_way:
+            self._is_counted_as_one_way = self._tally.is_counting
             self._tally.add_one_way_route(self._route, now_us)
 
     def _count_gaps(self) -> None:

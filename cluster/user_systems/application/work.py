@@ -7,12 +7,13 @@ Invariants:
 - Every request counts, even if no recording keeps it.
 """
 
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, Micros, NodeId
 from cluster.server_file.model import Server
 from cluster.telemetry.applications.activity import AnswerOutcome
 from cluster.telemetry.applications.work import (
@@ -30,7 +31,7 @@ from cluster.telemetry.applications.work import (
 from cluster.telemetry.event_types.traffic import ALL_CLIENTS
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.user_systems.application.activity import NOTHING, SUCCESS, ActivityTally
-from cluster.user_systems.application.faults import FaultHistory
+from cluster.user_systems.application.faults import RESTARTING_VERBS, FaultHistory
 from cluster.user_systems.application.kinds import Aftermath, Attempt, KindState, Route, generalize
 from cluster.user_systems.application.new_work import NewWork
 from cluster.user_systems.application.stalls import list_failing, list_stalled, list_standbys
@@ -64,10 +65,16 @@ class WorkTally:
         self._kinds: dict[tuple[str, str, str, Purpose], KindState] = {}
         self._last_served: dict[Route, KindState] = {}
         self._strikes: list[tuple[Attempt, StruckRequest]] = []
+        # The ports and shapes of each program's requests before the work, and those that its restarts will repeat.
+        self._first_start = defaultdict[NodeId, Counter[tuple[str, str]]](Counter)
+        self._next_start = defaultdict[NodeId, Counter[tuple[str, str]]](Counter)
 
     def handle_fault(self, event: FaultBegan | FaultEnded) -> None:
         is_first = not self.faults.has_begun
         self.faults.handle_event(event)
+        if isinstance(event, FaultBegan) and event.kind in RESTARTING_VERBS:
+            for node in event.targets:
+                self._next_start[node] = self._first_start[node].copy()
         if not self.faults.is_active:
             return
         self._activities.begin_fault(is_first=is_first)
@@ -105,7 +112,12 @@ class WorkTally:
 
     def _begin(self, route: Route, shape: str, purpose: Purpose, blocks: Blocking, now_us: Micros) -> Attempt:
         if not self.is_counting:
+            if not self._kinds:
+                self._first_start[route.source][route.port, shape] += 1
             return Attempt(None, route, now_us)
+        is_startup = self._next_start[route.source][route.port, shape] > 0
+        if is_startup:
+            self._next_start[route.source][route.port, shape] -= 1
         caller, target = self.name_tables(route)
         if (caller, target, shape, purpose) not in self._kinds and len(self._kinds) >= KINDS_MAX:
             shape = generalize(shape)
@@ -121,6 +133,7 @@ class WorkTally:
             self._kinds[key] = KindState(counts, blocks, route)
         kind = self._kinds[key]
         kind.has_met_fault |= self.faults.has_begun
+        kind.is_startup &= is_startup
         attempt = Attempt(kind, route, now_us)
         kind.waiting[attempt] = None
         self._activities.count_try(kind.counts, now_us)
@@ -293,9 +306,6 @@ class WorkTally:
         kinds = (kind.counts for kind in self._kinds.values() if kind.counts.is_from_driver)
         return sum(kind.succeeded for kind in select_telling(kinds))
 
-    def list_targets(self) -> set[str]:
-        return {kind.counts.target for kind in self._kinds.values()}
-
     def summarize(self, now_us: Micros) -> Work:
         kinds = list(self._kinds.values())
         working = [kind for kind in kinds if kind.counts.is_work] or kinds
@@ -313,6 +323,7 @@ class WorkTally:
             activities=self._activities.summarize(waiting, waiting_tables, self._new_work, now_us),
             has_faults=self.faults.has_begun,
             has_met_fault=any(kind.has_met_fault for kind in working),
+            startup=tuple(kind.counts.key for kind in kinds if kind.is_startup),
         )
 
 

@@ -67,7 +67,6 @@ from cluster.user_systems.targets import kind_of
 
 AVAILABILITY: Final = "availability"  # optional; violated if too small a share of the operations succeeds
 
-NO_CHECK_NOTE = "the file has no [check.NAME], so only exits and recovery were checked"
 _SHARD_ADVICE = "; check that only a leader matches role.leader, or set role.shard if each leads its own shard"
 _WITNESS_LINES_MAX = 60  # a witness is the part of the history that proves a violation
 
@@ -415,7 +414,7 @@ class UserNodeCheckers(Checkers):
         if not (self._options.workload or self._kind.is_application):
             notes.append("no workload ran, so no client history was checked")
         elif not (self._options.workload or self._kind.checks):
-            notes.append(NO_CHECK_NOTE)
+            notes.append("the file has no [check.NAME], so only exits and recovery were checked")
         notes += self.effects.list_notes()
         is_down_since_fault = self.recovery.healed_us and self.recovery.downtime_us
         if not is_down_since_fault:  # otherwise a lower rate would not help

@@ -17,9 +17,10 @@ from cluster.check.violation import OK, VIOLATED
 from cluster.commands.targets import CLIENT
 from cluster.core.types import SECOND, Micros
 from cluster.server_file.model import Check
+from cluster.telemetry.applications.work import select_telling
 from cluster.telemetry.event_types.traffic import PHASE_FINISHING, PhaseChanged
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.user_systems.application.declarations import quote_optional
+from cluster.user_systems.application.evidence import describe_unused_servers
 from cluster.user_systems.application.habits import Roles
 from cluster.user_systems.application.recovery import WAIT_MAX_US, choose_time_to_recover_us
 from cluster.user_systems.application.work import WorkTally
@@ -57,7 +58,6 @@ class ApplicationChecks:
         self._list_links = list_links
         self._tally = tally
         self._slow_monitors = slow_monitors
-        self._traffic_before_work = Counter[str]()
 
     def _count_traffic(self) -> Counter[str]:
         """Count both directions, because a collector of logs serves its callers without ever responding."""
@@ -69,16 +69,14 @@ class ApplicationChecks:
         return counts
 
     def _report_unused_servers(self) -> None:
-        """A check of a database that the application has never reached passes all too easily."""
-        traffic = self._count_traffic() - self._traffic_before_work
-        tested = self._tally.faults.durability_targets  # a check can read what a setup step has stored there
-        used = {server.group for server in self._spec.servers if traffic[server.node] or server.node in tested}
-        used |= self._tally.list_targets()  # a fault may have lost the only request
-        for server in self._spec.servers:
-            if server.proxied and not (server.group in used or server.is_driver or server.is_optional):
-                advice = f"make programs connect to its proxy port or, if they need not, {quote_optional(server.group)}"
-                text = f"{server.group} served no request during the work; {advice}"
-                self._outbox.report_problem("", server.group, text, ProblemKind.UNUSED)
+        servers = self._spec.servers
+        crashed = self._tally.faults.durability_targets  # a check can read what a setup step has stored there
+        has_workload = bool(self._spec.options.workload)
+        tested = [each.group for each in servers if each.node in crashed or (has_workload and each.client)]
+        work = self._tally.summarize(self._clock.machine_us)
+        tested += [kind.target for kind in select_telling(work.kinds) if not kind.is_work]  # a test may only ping
+        for table, text in describe_unused_servers(servers, work, tested).items():
+            self._outbox.report_problem("", table, text, ProblemKind.UNUSED)
 
     async def run_first(self) -> None:
         """Report the first check that fails as an error in the file."""
@@ -93,7 +91,6 @@ class ApplicationChecks:
                 self._outbox.report_problem("", check.name, text, ProblemKind.MISCONFIGURED)
                 return
             self._outbox.emit(CheckStatusChanged(self._clock.machine_us, check.name, OK, "", checked_count=0))
-        self._traffic_before_work = self._count_traffic()
         self._tally.is_counting = True
 
     async def run_last(self) -> None:

@@ -74,8 +74,6 @@ def list_untried(table: Table) -> list[str]:
     untried += [f"{route}: the reads that it sends only while it starts" for route in table.plan.startup_routes]
     if suites := [server.name for server in table.file.servers if server.is_suite]:
         untried.append(f"the requests of {join_words(suites)}, and recovery, because a suite is stopped at each fault")
-    if not table.file.checks:
-        untried.append("the data, because the file has no [check.NAME]; only exits and recovery were checked")
     if any(cell.column in (Column.RESPONSE_LATE, Column.PAUSE) for cell in table.cells):
         untried.append(f"timeouts and leases of {format_length(table.pause_us)} or more; for those, raise --pause")
     if any(cell.is_inside for cell in table.cells):

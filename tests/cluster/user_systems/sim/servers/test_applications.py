@@ -296,7 +296,18 @@ def test_server_that_the_application_never_reaches_is_not_tested(run, keys):
     idle = python_table("server.db", API, f"ports = ['client']\nproxied = ['client']\n{keys}")
     outcome = run(describe_shop(idle + check_table("true", "true")), "at 1 pause api for 100ms")
     unused = [text.partition(";")[0] for text in outcome.idle_faults.values() if text]
-    assert unused == ([] if keys else ["db served no request during the work"])
+    assert unused == ([] if keys else ["db was given no work"])
+
+
+def test_requests_that_a_restart_repeats_are_no_work_for_a_database(run):
+    db = python_table("server.db", API, "ports = ['client']\nproxied = ['client']")
+    startup = "db = socket.create_connection(('127.0.0.1', {db.client.proxy})); db.send(b'schema'); db.recv(9)"
+    api = python_table("server.api", startup + API, "ports = ['client']\nproxied = ['client']\ndepends_on = ['db']")
+    user = python_table("server.user", DRIVER, "driver = true")
+    parameters = describe_shop().partition("[server.")[0]
+    outcome = run(parameters + db + api + user + check_table("true", "true"), "at 1 crash api for 100ms")
+    assert [kind.succeeded for kind in outcome.work.kinds if kind.target == "db" and kind.is_work] == [1]
+    assert [text.partition(";")[0] for text in outcome.idle_faults.values() if text] == ["db was given no work"]
 
 
 @pytest.mark.parametrize("gap_s", [0.02, 5])
