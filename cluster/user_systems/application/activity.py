@@ -1,12 +1,12 @@
 """`ActivityTally`: keeps the `Activity` of each kind of real request, and of each table that sends any."""
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from copy import copy
 from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.core.types import Micros
+from cluster.core.types import SECOND, Micros
 from cluster.telemetry.applications.activity import Activity, AnswerOutcome, AnswerPace, Pace
 from cluster.telemetry.applications.work import RequestKind
 from cluster.user_systems.application.faults import FaultHistory
@@ -16,6 +16,7 @@ from cluster.user_systems.application.new_work import NewWork
 NOTHING: Final = "nothing"  # the answer to a poll that has found no work, unless a driver has sent it
 SUCCESS: Final = "success"  # any good response but HTTP's
 STATUSES_MAX: Final = 32  # HTTP has few more in use; a database's errors and the targets of redirects can all differ
+REST_FACTOR: Final = 1.5  # a loop's next pause can be somewhat longer than any so far
 
 
 class ActivityTally:
@@ -92,6 +93,23 @@ class ActivityTally:
             activity.failed_us = 0
             activity.successes_after = 0
             activity.failures_after = 0
+
+    def list_interrupted(self, drivers: Container[str], now_us: Micros) -> Iterator[Activity]:
+        """Yield the regular kinds of request that worked before the first fault, and whose next response is overdue.
+
+        Work can end with that of the `drivers`, and a driver can move on to other requests.
+        """
+        activities = self._activities.values()
+        driven_us = max((each.tries.last_us for each in activities if each.caller in drivers), default=now_us)
+        for activity in activities:
+            pace = activity.answers
+            # The queries of a program's start come in a quick burst, and then not again.
+            is_regular = pace.count >= RECURRING_MIN and pace.count * pace.longest_gap_us >= SECOND
+            rest_us = round(REST_FACTOR * pace.longest_gap_us)
+            wanted_us = activity.tries.last_us if activity.caller in drivers else driven_us
+            is_overdue = self._faults.first_us - rest_us <= pace.last_us < wanted_us - rest_us
+            if activity.shape and activity.successes_before and is_regular and is_overdue:
+                yield activity
 
     def summarize(
         self,

@@ -18,13 +18,12 @@ from cluster.core.types import SECOND, Micros
 from cluster.server_file.model import Server
 from cluster.telemetry.applications.activity import Activity, Baseline, Habit, Pace
 from cluster.telemetry.applications.work import Work
-from cluster.user_systems.application.activity import NOTHING, STATUSES_MAX
+from cluster.user_systems.application.activity import NOTHING, REST_FACTOR, STATUSES_MAX
 from cluster.user_systems.application.declarations import Declarations
 from cluster.user_systems.application.faults import FaultHistory
 from cluster.user_systems.application.kinds import RECURRING_MIN, generalize
 
 _REST_MIN_US: Final[Micros] = 2 * SECOND  # in real time, a busy machine can hold up any program for a second
-_REST_FACTOR: Final = 1.5  # a loop's next pause can be somewhat longer than any so far
 # A leak that a fault has started needs time to empty a pool. This is as long as a cell of `faultline app` gives it.
 _TRIAL_US: Final[Micros] = 12 * SECOND
 # These say that the caller was not let in, so they show nothing of the work. A sold-out shop's 409 does.
@@ -163,7 +162,7 @@ def _has_lasted(pace: Pace, until_us: Micros) -> bool:
 
 
 def _allow_rest_us(pace: Pace) -> Micros:
-    return max(_REST_MIN_US, round(_REST_FACTOR * pace.longest_gap_us))
+    return max(_REST_MIN_US, round(REST_FACTOR * pace.longest_gap_us))
 
 
 def _has_rhythm(pace: Pace) -> bool:

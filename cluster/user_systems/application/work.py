@@ -306,6 +306,16 @@ class WorkTally:
         kinds = (kind.counts for kind in self._kinds.values() if kind.counts.is_from_driver)
         return sum(kind.succeeded for kind in select_telling(kinds))
 
+    def list_suspects(self, now_us: Micros) -> set[NodeId]:
+        """Return the programs that a fault may have left stuck, which a restart would hide."""
+        drivers = {self._tables.get(node, node) for node in self._drivers} if self._has_drivers else set()
+        blocked = {kind.counts.key for kind in self._kinds.values() if kind.waiting and kind.blocks != "no"}
+        tables = set()
+        for activity in self._activities.list_interrupted(drivers, now_us):
+            if activity.key not in blocked:
+                tables.add(activity.target if activity.caller in drivers else activity.caller)
+        return {node for node, table in self._tables.items() if table in tables}
+
     def summarize(self, now_us: Micros) -> Work:
         kinds = list(self._kinds.values())
         working = [kind for kind in kinds if kind.counts.is_work] or kinds

@@ -112,7 +112,7 @@ class ServerRun(Run):
             is_old_repro=not setup.follows_requests,
             is_repro_13=not setup.options.has_refined_recovery,
         )
-        create_striker = partial(ServerStriker, find_leader=find_current_leader)
+        create_striker = partial(ServerStriker, find_leader=find_current_leader, list_suspects=self._list_suspects)
         self._commands = CommandRunner(
             setup, engine, self._nodes, self._checkers, self._events, self.clock, create_striker, aims
         )
@@ -140,6 +140,9 @@ class ServerRun(Run):
             report_problem=self._handle_problem,
             is_violated=lambda: bool(self._violated_us),
         )
+
+    def _list_suspects(self) -> set[NodeId]:
+        return self._engine.tally.list_suspects(self.clock.lab_us) if self._launcher.kind.is_application else set()
 
     def _create_actions(self) -> SimulatedActions:
         lab = ActionLab(

@@ -237,7 +237,7 @@ class PointStriker:
         is_possible = self._aim and "power" in self._kinds and self._fleet.machines[node].can_tear
         if not is_possible or after in self._torn or not self._tear_rng.chance(_TEAR_CHANCE):
             return None
-        if not self.may_strike(node):
+        if not self._may_crash(node):
             return None
         self._torn.add(after)
         return self._plan_crash(place, self._tearable_visits[place], tears=True)
@@ -272,7 +272,8 @@ class PointStriker:
             tears=tears,
         )
         kind = "power" if tears else self._rng.choice(self._kinds)
-        target = "all" if kind == "power" and self._rng.chance(_ALL_CHANCE) else node
+        reaches_all = kind == "power" and self._rng.chance(_ALL_CHANCE)
+        target = "all" if reaches_all and not self._commands.striker.list_suspects() else node
         [line] = parse_lines(self._setup, [f"at {point.at_us / SECOND:.6f} {kind} {target} for {point.for_us // MS}ms"])
         self._commands.striker.rest_after(now_us + point.for_us)
         self._chosen.append(_Crash(line, point))
@@ -283,7 +284,7 @@ class PointStriker:
         node, overlaps = place[0], bool(self._setup.point_kinds)
         category, chance = self._classify(place, visits, aim)
         slot = (self._round, category)  # one of each category in a round, so that none crowds out the others
-        if slot in self._used_slots or not self._rng.chance(chance) or not self.may_strike(node):
+        if slot in self._used_slots or not self._rng.chance(chance) or not self._may_crash(node):
             return False
         self._used_slots.add(slot)
         self._fuses[node] = self._rng.between(0, self._rng.choice(_FUSES_MAX)) if overlaps else 0
@@ -314,6 +315,9 @@ class PointStriker:
         if is_ready:
             return "common", aim.common * weight
         return "recovery", aim.recovery * weight / len(self._startup_places[node])
+
+    def _may_crash(self, node: NodeId) -> bool:
+        return self.may_strike(node) and node not in self._commands.striker.list_suspects()
 
     def may_strike(self, node: NodeId) -> bool:
         if self._setup.point_kinds:

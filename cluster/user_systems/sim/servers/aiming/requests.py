@@ -247,6 +247,8 @@ class RequestStriker:
         if not self._may_strike(node) or not (fault := self._aimer.choose_fault(label, verbs, now_us)):
             return None
         verb, for_us = fault
+        if verb == "crash" and node in self._commands.striker.list_suspects():
+            return None
         pattern = self._aimer.choose_pattern(label, is_poll=last.attempt.is_poll)
         # The line must begin to wait after the previous request that it would match.
         previous_us = self._aims.find_last_match_us(node, pattern)

@@ -5,9 +5,12 @@ until the role probes or state lines name its successor. The next strike waits u
 
 If nothing names the leader, a patient run (see `pacing`) holds one server after another. The writes then show the
 server's role: they either continue on the others, or stop until a failover.
+
+No striker crashes a *suspect*: a program of an application whose work has stopped since an earlier fault. If it is
+stuck, the restart would hide that. They decide this when they choose a fault, so that a replay need not.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Final
 
 from msgspec.structs import replace
@@ -15,6 +18,7 @@ from msgspec.structs import replace
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.user_systems.application.evidence import SUCCESSES_MIN
+from cluster.user_systems.application.faults import RESTARTING_VERBS
 from cluster.user_systems.nemesis import Nemesis
 from cluster.user_systems.sim.run.strikes import FIRST_ROUND_WRITES, StrikeQueue
 from cluster.user_systems.sim.servers.pacing import FAILOVER_MAX_US, SLOW_US, Pacer
@@ -48,9 +52,11 @@ class ServerStriker(StrikeQueue):
         inject: Callable[[ScriptLine], int],
         end_early: Callable[[int], None],
         find_leader: Callable[[], NodeId | None] = lambda: None,
+        list_suspects: Callable[[], Collection[NodeId]] = tuple,
     ) -> None:
         super().__init__(setup, inject, end_early)
         self.find_leader = find_leader
+        self.list_suspects = list_suspects
         assert setup.options.servers is not None
         self._voters = [server.node for server in setup.options.servers.servers if server.role]
         self._nemesis = Nemesis(("partition",), setup.nodes, self._rng, self._voters)
@@ -210,7 +216,10 @@ class ServerStriker(StrikeQueue):
             length_us = self._sample_us(_LONG_MS)
         else:
             targets = [responder, rng.choice(self._victims), *(["all"] if kind == "power" else [])]
-            commands = [f"{kind} {rng.choice(targets)}"]
+            victim = rng.choice(targets)
+            suspects = self.list_suspects() if kind in RESTARTING_VERBS else ()
+            is_spared = victim in suspects or (victim == "all" and bool(suspects))
+            commands = [] if is_spared else [f"{kind} {victim}"]
             needs_long_ones = len(self._setup.nodes) > 1 and not (self._voters or self._leader)
             length_us = self._sample_us(_LONG_MS if needs_long_ones and rng.chance(_FAILOVER_CHANCE) else _QUICK_MS)
         self._now_us = now_us

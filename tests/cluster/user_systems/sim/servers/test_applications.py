@@ -334,3 +334,24 @@ def test_server_receives_no_part_of_a_lost_request(run, gap_s):
     ]
     outcome = run(describe_shop("".join(tables)), 'at 0 lose-request sender after "POST /ship"')
     assert (outcome.verdict, outcome.findings) == ("pass", ())
+
+
+# It stays up after its first error, but does no more work.
+FRAGILE_WORKER = """
+try:
+    while True:
+        with socket.create_connection(('127.0.0.1', {api.client.proxy})) as connection:
+            connection.send(b'job')
+            assert connection.recv(9)
+        time.sleep(0.1)
+except (OSError, AssertionError):
+    time.sleep(1e6)
+"""
+
+
+def test_random_crash_spares_a_worker_that_an_earlier_fault_has_left_stuck(run):
+    worker = python_table("server.worker", FRAGILE_WORKER, "depends_on = ['api']")
+    text = describe_shop(worker + check_table("true", "true"), top="time_to_recover = '15s'")
+    outcomes = [run(text, "at 2 crash api for 500ms", seed=seed, for_s=10, faults="crash") for seed in range(2)]
+    assert [line for outcome in outcomes for line in outcome.injected if "n3" in line.command.targets] == []
+    assert "pass" not in [outcome.verdict for outcome in outcomes]
