@@ -153,6 +153,6 @@ def test_one_of_many_clients_compares_with_its_newest_read() -> None:
             newest = (operation.key, str(number))
             chooser.record_read(*newest)
         elif isinstance(operation, Cas):
-            compared.append((operation.key, operation.expected) == newest)
+            compared.append((operation.key, operation.expect) == newest)
     assert compared
     assert all(compared)

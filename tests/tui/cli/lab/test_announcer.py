@@ -95,5 +95,5 @@ def test_tuning_is_announced_only_to_the_other_clients():
 
 def test_round_trip_is_announced_only_if_another_client_changed_it() -> None:
     changed = PlacesChanged(0, NO_PLACES, "command", "bob", "rtt zone:us zone:eu 90ms")
-    assert describe_command_results([changed], "ada") == ["Changed by bob: rtt us eu 90ms."]
+    assert describe_command_results([changed], "ada") == ["Changed by bob: rtt us eu 90 milliseconds."]
     assert describe_command_results([changed], "bob") == []
