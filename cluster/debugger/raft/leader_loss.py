@@ -4,7 +4,7 @@ The two lead to each other. Followers may time out because their leader stepped 
 followers that timed out began a newer term. Each such step goes back in time, and the last one reaches the faults.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from cluster.core.effects import TIMEOUT, FromPeer, OperatorCommand
@@ -129,10 +129,24 @@ def _explain_silence(trace: RunTrace, term: LeaderTerm, timeout: Turn, nodes: Se
     silence_us = sorted(timeout.at_us - contact.at_us for contact in contacts.values())[-count]
     setting = _blame_settings(trace, term.leader, timeout, silence_us)
     interval_us = find_policy(trace, term.leader, timeout.step).raft.heartbeat_us
-    if setting.text and silence_us <= interval_us + _LATE_HEARTBEAT_US:
+    is_early = silence_us <= interval_us + _LATE_HEARTBEAT_US
+    if setting.text and is_early and not _is_any_missing(trace, term, contacts, timeout):
         findings = Findings()  # the next heartbeat was not even due
     cause = describe_silence(findings.causes, term.leader, format_duration(silence_us), setting)
     return cause.then(". ", describe_hasteners(findings.hasteners, f"{term.leader}'s heartbeats"))
+
+
+def _is_any_missing(trace: RunTrace, term: LeaderTerm, contacts: Mapping[NodeId, Turn], timeout: Turn) -> bool:
+    """Check whether a follower should have received a message of the leader since its last contact, given distance."""
+    zones = trace.places_at(timeout.step).zones
+    for node, contact in contacts.items():
+        heard = trace.sending_turn(contact.trigger) or contact
+        sent_by_us = timeout.at_us - zones.one_way_us(term.leader, node) - _LATE_HEARTBEAT_US
+        for turn in trace.turns_within(heard.step, timeout.step):
+            is_sent = any(sent.receiver == node and isinstance(sent.message, AppendEntries) for sent in turn.sent)
+            if is_sent and turn.node == term.leader and turn.at_us < sent_by_us:
+                return True
+    return False
 
 
 def _blame_settings(trace: RunTrace, leader: NodeId, timeout: Turn, silence_us: Micros) -> Cause:

@@ -101,7 +101,7 @@ def explain_campaign(
         return delay.within(" because ").then(". The outage began because ", loss)
     progress = elections.describe_progress() if elections is not None and shows_progress else ""
     cause = _give_as_cause(loss).then(". ", Cause(capitalize_unless_node(progress)))
-    return cause.then(". Some timers run longer because of ", _cite_long_timeouts(trace, term, step, at_us))
+    return cause.then(". Some nodes wait longer because of ", _cite_long_timeouts(trace, term, step, at_us))
 
 
 def _cite_long_timeouts(trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros) -> Cause:

@@ -38,7 +38,7 @@ _STALL_MIN_US: Final[Micros] = 100 * MS
 
 def find_stall_min_us(trace: RunTrace, step: int) -> Micros:
     """Return the shortest wait for a write that neither chance nor distance explains."""
-    return _STALL_MIN_US + trace.places_at(step).zones.request_allowance_us
+    return _STALL_MIN_US + trace.places_at(step).zones.longest_round_trip_us
 
 
 def conclude_stalled_writes(trace: RunTrace, outage: Outage) -> Cause:

@@ -30,7 +30,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
         startup_us: The part of that fault's duration in which its node starts again.
         seeds: The number of reruns of each side.
         stop_reason: Why the comparison ends early, such as "the faults go on", or "".
-        zones: The median write latency of each zone with clients.
+        zones: The median write latency of each zone with clients, up to `writes_until_us`.
         are_zones_live: Whether their real latencies were measured in a live lab.
         real: The measures of what really happened, up to `real_end_us`, as far as they are known.
         real_unfinished: The names of those that are only lower bounds.
@@ -51,6 +51,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     stop_reason: str
     measures: dict[str, Measure]
     zones: tuple[ZoneWrites, ...]
+    writes_until_us: Micros
     are_zones_live: bool
     real: dict[str, int]
     real_end_us: Micros

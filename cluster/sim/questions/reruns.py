@@ -72,6 +72,7 @@ def answer_question(
         stop_reason=shortest.stop_reason,
         measures=measures,
         zones=zones,
+        writes_until_us=min(question.writes_until_us, shortest.end_us),
         are_zones_live=bool(live_writes),
         real=real.values,
         real_end_us=real.end_us,

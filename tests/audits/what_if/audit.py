@@ -1,6 +1,7 @@
 """Asks `what if` about generated runs and their re-enactments, and judges the answers.
 
-To read the misses of seeds 100 to 199, run `python -m tests.audits.what_if.audit 100 200`.
+To read the misses of seeds 100 to 199, run `python -m tests.audits.what_if.audit 100 200`. Add `places` for runs
+with zones and settings of single nodes.
 """
 
 import sys
@@ -28,7 +29,8 @@ REAL = "the real values agree with the raw events"
 OUTSIDE = "a real run outside the reruns is noted"
 RECURS = "claimed effects recur in direct runs"
 SHOWN = "real effects are shown"
-RULES = (ANSWERED, NO_CHANGE, IGNORED, LANES, TABLE, SENTENCE, CONSISTENT, REAL, OUTSIDE, RECURS, SHOWN)
+WRITES = "the zones' medians agree with the raw history"
+RULES = (ANSWERED, NO_CHANGE, IGNORED, LANES, WRITES, TABLE, SENTENCE, CONSISTENT, REAL, OUTSIDE, RECURS, SHOWN)
 
 _RAFT_MEASURES = (ELECTIONS, TERM, OUTAGE)
 _LANE_MEASURES = (ELECTIONS, TERM, SUSPICIONS, OUTAGE, SLOW)
@@ -64,6 +66,7 @@ class Judge:
 
     def __init__(self, case, answer):
         self._case = case
+        self._measures = [name for name in MEASURES if not (case.setup.zones and name in (OUTAGE, SLOW))]
         self._period_us = (answer.start_us, answer.end_us)
         self._direct = DirectRuns(case, answer.start_us - case.fault_start_us, answer.end_us - case.fault_start_us)
 
@@ -78,6 +81,8 @@ class Judge:
         elif case.setting.startswith("tune"):
             judgement.add(IGNORED, _find_effects_on_raft(answer, upper, lower))
         judgement.add(LANES, self._find_false_lanes(answer))
+        if case.setup.zones:
+            judgement.add(WRITES, self._find_false_medians(answer))
         judgement.add(TABLE, self._find_figures_outside_table(answer))
         judgement.add(SENTENCE, find_false_clauses(answer, upper, lower))
         judgement.add(CONSISTENT, _find_contradictions(answer, upper, lower))
@@ -92,6 +97,7 @@ class Judge:
         for name in MEASURES:
             if _find_claimed_direction(answer, name):
                 yield f"claims an effect on {name}"
+        yield from (f"claims an effect on {zone.zone}" for zone in answer.zones if zone.may_differ)
         if names := list_different_bars(answer.unchanged, answer.changed, *self._period_us):
             yield f"the lanes differ in {', '.join(names)}"
 
@@ -107,6 +113,16 @@ class Judge:
             end_us = min(answer.end_us, raw.end_us)
             for error in find_false_figures(lane, raw, answer.start_us, end_us):
                 yield f"{title} lane: {error}"
+
+    def _find_false_medians(self, answer):
+        """A median leaves out each client's first write to a leader, so it need only be one of the middle writes."""
+        for title, lane, raw, side in self._list_lanes(answer):
+            for zone in answer.zones:
+                median_us = lane.write_us.get(zone.zone)
+                latencies_us = sorted(raw.list_write_latencies(zone.zone, answer.start_us, answer.writes_until_us))
+                middle_us = latencies_us[len(latencies_us) // 8 : len(latencies_us) - len(latencies_us) // 8]
+                if median_us not in (middle_us or [None]) or median_us not in (getattr(zone, side) or [median_us]):
+                    yield f"{title} lane: {zone.zone} has {median_us}, but its writes took {latencies_us}"
 
     def _find_figures_outside_table(self, answer):
         for title, lane, raw, side in self._list_lanes(answer):
@@ -128,7 +144,7 @@ class Judge:
         known_us = min(answer.end_us, case.real.end_us)
         if not known_us - _STATE_INTERVAL_US <= min(answer.end_us, answer.real_end_us) <= known_us:
             yield f"the real run is known until {known_us}, and not {answer.real_end_us}"
-        for name in MEASURES:
+        for name in self._measures:
             if name not in answer.real:
                 if name in _LANE_MEASURES:
                     yield f"the real {name} is missing"
@@ -140,7 +156,7 @@ class Judge:
         if not direct.is_available:
             judgement.lacks_direct_runs = True
             return
-        for name in MEASURES:
+        for name in self._measures:
             claimed = _find_claimed_direction(answer, name)
             if claimed:
                 recurs = direct.recurs(name, claimed)
@@ -212,11 +228,11 @@ def judge_case(case):
     return Judge(case, answer).judge(answer)
 
 
-def audit(seeds):
+def audit(seeds, *, with_places=False):
     """Return the judgement of one question for each seed."""
     judgements = []
     for seed in seeds:
-        judgement = judge_case(sample_case(seed))
+        judgement = judge_case(sample_case(seed, with_places=with_places))
         judgement.case = judgement.case.without_runs()
         judgements.append(judgement)
     return judgements
@@ -247,4 +263,5 @@ def _count(judgements):
 
 
 if __name__ == "__main__":
-    sys.stdout.write(format_report(audit(range(int(sys.argv[1]), int(sys.argv[2])))) + "\n")
+    found = audit(range(int(sys.argv[1]), int(sys.argv[2])), with_places="places" in sys.argv)
+    sys.stdout.write(format_report(found) + "\n")

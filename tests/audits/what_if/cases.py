@@ -7,6 +7,7 @@ from functools import cached_property
 
 from msgspec.structs import replace
 
+from cluster.core.policy import RaftPolicy
 from cluster.core.types import MS, SECOND
 from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.reenactment.live_run import USED_EVENTS
@@ -75,7 +76,8 @@ class Case:
 
     def _find_latest_fault_start_us(self):
         at_ms, _, _ = split_fault_line(list_fault_lines(self.setup)[-1])
-        return SECOND + at_ms * MS  # a script's times count from the first election, which takes less than a second
+        # A script's times count from the first election, which takes less than this.
+        return at_ms * MS + (4 * SECOND if self.setup.zones.default_profile == "lan" else SECOND)
 
     @property
     def fault_start_us(self):
@@ -88,7 +90,7 @@ class Case:
             return self.setup
         lines = list_fault_lines(self.setup)
         opened, *others = self.real.events
-        events = [replace(opened, profile="demo")]
+        events = [replace(opened, profile=self.setup.zones.default_profile)]
         for event in others:
             if isinstance(event, FaultBegan):
                 # A live lab records the roles that the operator typed. The simulator records only the nodes.
@@ -125,7 +127,7 @@ def _is_start_of(record, fault):
 
 def list_fault_lines(setup):
     """Return the script's lines that start a fault, in the order of the faults' numbers."""
-    return [line for line in setup.script if " expect " not in line]
+    return [line for line in setup.script if line.split()[2] not in ("expect", "set", "rtt")]
 
 
 def split_fault_line(line):
@@ -135,8 +137,19 @@ def split_fault_line(line):
     return int(time.removesuffix("ms")), command, int(duration.removesuffix("ms"))
 
 
-def sample_case(seed):
-    run = generate_run(seed)
+def _choose_change_of_places(rng, zones, changes_nothing):
+    node = rng.choice(("n1", "n2", "n3"))
+    if changes_nothing:
+        return f"set batch_max {RaftPolicy().batch_max} at {node}"
+    changes = [f"set {setting} at {node}" for setting in ("pre_vote off", "election-timeout 40ms", "threshold 1")]
+    if zones:
+        first, second = rng.sample(zones.names, 2)
+        changes += [f"rtt zone:{first} zone:{second} {duration}" for duration in ("25ms", "60ms", "200ms")]
+    return rng.choice(changes)
+
+
+def sample_case(seed, *, with_places=False):
+    run = generate_run(seed, with_places=with_places)
     rng = random.Random(f"what if {seed}")
     setup = run.branch.setup
     fault = rng.choice(list(run.faults))
@@ -145,6 +158,8 @@ def sample_case(seed):
     setting = ""
     if rng.random() < 0.5:
         setting = rng.choice(_PRESENT_SETTINGS if changes_nothing else rng.choice(_OTHER_SETTINGS))
+        if with_places:
+            setting = _choose_change_of_places(rng, setup.zones, changes_nothing)
     elif not changes_nothing:
         other_ms = rng.choice([each for each in _DURATIONS_MS if each != duration_ms])
         duration_ms = rng.choice((0, other_ms, other_ms))
@@ -152,5 +167,5 @@ def sample_case(seed):
     if seed % 3 == 2:
         live_end_us = run.end_us
         # A re-enactment repeats no `expect` line. The last line stays, because it adds the steady writer.
-        setup = replace(setup, script=(*list_fault_lines(setup), setup.script[-1]))
+        setup = replace(setup, script=(*(line for line in setup.script if " expect " not in line), setup.script[-1]))
     return Case(setup, fault, setting, duration_ms, changes_nothing, live_end_us)

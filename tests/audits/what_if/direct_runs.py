@@ -95,6 +95,8 @@ class DirectRuns:
         for seed in range(_FIRST_SEED, _FIRST_SEED + _SEEDS_MAX):
             setup = replace(case.setup, seed=seed)
             original = RawRun(setup).advance_to(self._at_ms * MS)
+            while not original.list_election_times():  # regions have longer timeouts
+                original.advance_to(original.end_us + _SCRIPT_POLL_US)
             polls = original.list_election_times()[0] // _SCRIPT_POLL_US + 1
             fault_us = polls * _SCRIPT_POLL_US + self._at_ms * MS
             if self._describe_situation(original.advance_to(fault_us), fault_us) == situation:
@@ -106,11 +108,12 @@ class DirectRuns:
         span = next(span for span in run.list_spans() if span.end_us >= fault_us)
         leaders = [node for _, node in span.list_leaders()]
         script = " ".join(self._case.setup.script).split()
+        script += self._case.setting.split()
         nodes = []
         for node in self._case.setup.members:
             struck_by = sorted({fault.id for fault in faults if node in fault.targets})
             is_named = node in script  # as in `expect n2 not suspected`
-            nodes.append((struck_by, node in leaders, is_named))
+            nodes.append((struck_by, node in leaders, is_named, self._case.setup.zones.zone_of(node)))
         return len({fault.id for fault in faults}), sorted(nodes)
 
     def _change(self, setup, fault_us):

@@ -60,13 +60,13 @@ def find_false_figures(lane, raw, start_us, end_us):
     drawn = read_figures(lane, start_us, end_us)
     true = raw.measure(start_us, end_us)
     for name in (ELECTIONS, SUSPICIONS, OUTAGE, SLOW, TWO_LEADERS):
-        if not agrees(name, drawn[name], true[name]):
+        if name in true and not agrees(name, drawn[name], true[name]):
             yield f"{name} is drawn as {drawn[name]}, but is {true[name]}"
     suspicions = sorted(each for each in raw.list_suspicions() if start_us <= each[0] < end_us)
     if drawn[SUSPICIONS] == true[SUSPICIONS] and _list_new_suspicions(lane, start_us, end_us) != suspicions:
         yield "suspicions are drawn at other times, or of other nodes"
     outages = clip(raw.find_outages_and_slow_time()[0], start_us, end_us)
-    if drawn[OUTAGE] == true[OUTAGE] and clip(_list_pairs(lane.client_outages), start_us, end_us) != outages:
+    if drawn[OUTAGE] == true.get(OUTAGE) and clip(_list_pairs(lane.client_outages), start_us, end_us) != outages:
         yield "outages are drawn at other times"
     spans = raw.list_spans()
     # A term has no bar if its only candidate is down, or campaigned between two samples.

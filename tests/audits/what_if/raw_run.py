@@ -5,8 +5,9 @@ from typing import NamedTuple
 from cluster.check.invariants.check_quorum import CheckQuorum
 from cluster.check.invariants.pre_vote_quorum import PreVoteQuorum
 from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.workload.clients import PROCESS_STEP
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged, RoleReported, SuspicionChanged
-from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 from tests.audits.what_if.outages import find_outages_and_slow_time, total_us
 
 ELECTIONS = "elections"
@@ -41,6 +42,7 @@ class RawRun:
 
     def __init__(self, setup):
         self.events = []
+        self.zones = setup.zones
         self._run = SteppedRun(setup, self.events.append)
 
     @property
@@ -86,7 +88,10 @@ class RawRun:
         return [*spans, Span(since_us, self.end_us, roles, frozenset(paused))]
 
     def measure(self, start_us, end_us):
-        """Return each measure of a period. `DETECTION` is missing if no suspicion began."""
+        """Return each measure of a period. `DETECTION` is missing if no suspicion began.
+
+        With zones, so are `OUTAGE` and `SLOW`, because the audit does not know how to leave distance out of them.
+        """
         outages, slow = self.find_outages_and_slow_time()
         suspected_us = [at_us for at_us, _ in self.list_suspicions() if start_us <= at_us < end_us]
         values = {
@@ -100,7 +105,23 @@ class RawRun:
         }
         if suspected_us:
             values[DETECTION] = suspected_us[0] - start_us
+        if self.zones:
+            del values[OUTAGE], values[SLOW]
         return values
+
+    def list_write_latencies(self, zone, start_us, end_us):
+        """Return the latency of each write from a zone that began and succeeded in a period."""
+        latencies_us = []
+        invoked_us = {}
+        for line in self.find(HistoryLine):
+            client = line.process % PROCESS_STEP
+            if line.kind == "invoke":
+                invoked_us[client] = line.at_us
+            elif line.f != "read" and (line.kind == "ok" or line.error == NOT_SWAPPED):
+                is_inside = start_us <= invoked_us[client] and line.at_us <= end_us
+                if is_inside and self.zones.zone_of_client(client) == zone:
+                    latencies_us.append(line.at_us - invoked_us[client])
+        return latencies_us
 
     def _list_stale_leaderships(self):
         for span in self.list_spans():

@@ -39,12 +39,15 @@ _FIGURE = re.compile(
     r"(?P<instead>instead of (?:at least )?)?\b(?P<number>\d+(?:\.(?P<decimals>\d+))?)(?: (?P<unit>ms|s)\b)?"
     r"(?: of (?P<reruns>\d+))?"
 )
+_LATENCY = re.compile(r"(\d[\d–]* ms(?: or none)?) from (\w+)(?: \(was ([^)]*)\))?")
 _UNITS = {"ms": MS, "s": SECOND, None: 1}
 
 
 def find_false_clauses(answer, upper, lower):
     """Describe each clause that agrees with neither the table nor the lanes, whose figures are `upper` and `lower`."""
     text = re.sub(r"#\d+", "", answer.sentence[len(answer.premise) :])
+    yield from _find_false_latencies(answer, text)
+    text = _LATENCY.sub("", text)
     for clause in re.split(r"[,:;] |\. ", text):
         name = next((name for pattern, name in _SUBJECTS.items() if re.search(pattern, clause)), None)
         for figure in _FIGURE.finditer(clause):
@@ -60,6 +63,15 @@ def find_false_clauses(answer, upper, lower):
         for pattern, denied in _DENIALS.items():
             if re.search(pattern, clause) and any(answer.measures[denied].changed):
                 yield f"the sentence has '{clause}', unlike the table"
+
+
+def _find_false_latencies(answer, text):
+    zones = {zone.zone: zone for zone in answer.zones}
+    for after, name, before in _LATENCY.findall(text):
+        for words, medians_us in ((after, zones[name].changed), (before, zones[name].original)):
+            figures = {round(median_us / MS + 1e-9) for median_us in medians_us if median_us is not None}
+            if not figures.issuperset(map(int, re.findall(r"\d+", words))):
+                yield f"the sentence has '{words}' for {name}"
 
 
 def _list_candidates(figure, name, values, lane):

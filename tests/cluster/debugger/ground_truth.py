@@ -12,6 +12,7 @@ from operator import itemgetter
 
 import pytest
 
+from cluster.commands.places import Places
 from cluster.core.detect.detector import FailureDetector
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.effects import FromGossip, FromPeer
@@ -197,6 +198,8 @@ class GroundTruth:
         self.process_changes = defaultdict(list)  # node -> (step, state)
         self.fault_starts = []  # (step, id, command)
         self.fault_ends = {}  # id -> step
+        self.places = {0: Places(setup.zones)}  # after each step
+        self.cut_off_clients = {}  # after each step, the (zone, node) pairs that a partition separates
         self._fault_targets = [(0, {})]  # (step, the targets of each active fault)
         self._disks = defaultdict(list)  # node -> (step, image)
         self._snapshot_terms = {}  # id of a snapshot's (index, term) -> the terms of the entries that it replaced
@@ -298,6 +301,12 @@ class GroundTruth:
         if leases != self._leases:
             self._fault_targets.append((self._step, {number: lease.targets for number, lease in leases.items()}))
         self._leases = leases
+        self.places[self._step] = world.places
+        routes = {
+            (zone, node): world.find_client_route(zone, node) for zone in world.zones.names for node in world.nodes
+        }
+        cut = [pair for pair, route in routes.items() if any(link.fault and link.fault.cut for link in route)]
+        self.cut_off_clients[self._step] = set(cut)
         for node, host in world.hosts.items():
             files = host.disk._files
             version = (

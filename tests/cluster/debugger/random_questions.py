@@ -372,7 +372,8 @@ def check_run(setup, count, tally):
         for step in range(truth.steps, 0, -max(1, truth.steps // OUTAGE_QUESTIONS)):
             for line in ("why no leader", "why no writes"):
                 _check_answer(reader, step, line, facts, tally, examples)
-        for step in steps_with_infections(truth):
+        changes = [step for step, places in truth.places.items() if places != truth.places.get(step - 1, places)]
+        for step in (*steps_with_infections(truth), *changes):
             check_claims(claims_at_step(trace, step), step, facts, tally, examples)
         for step in writes_before_restarts(truth):
             check_claims(writes_submitted_at(trace, step), step, facts, tally, examples)

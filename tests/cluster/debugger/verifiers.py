@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from itertools import pairwise
 
+from cluster.commands import parse
 from cluster.core.effects import ClientBatch, FromClient, FromPeer, NodesDiscovered, OperatorCommand, Retune
 from cluster.core.kv.ops import InSession
 from cluster.core.raft.messages import (
@@ -731,6 +732,23 @@ def verify_non_voter(claim, facts):
 @verifies(claims.FaultStopped)
 def verify_fault_stopped(claim, facts):
     require_equal(claim.step, facts.truth.fault_ends.get(claim.fault), "the end of the fault")
+
+
+@verifies(claims.SettingChanged)
+def verify_setting_changed(claim, facts):
+    before = facts.truth.places[claim.step - 1]
+    after = facts.truth.places[claim.step]
+    require(claim.command.startswith(("set ", "rtt ", "clients ")), "the command changes no places")
+    older, newer = (after, before) if claim.is_undone else (before, after)
+    require_equal(older.with_command(parse(claim.command)), newer, "the places")
+
+
+@verifies(claims.ClientsCutOff)
+def verify_clients_cut_off(claim, facts):
+    require_equal(claim.at_us, facts.truth.times[claim.step], "the time")
+    zones = {zone for zone, node in facts.truth.cut_off_clients[claim.step] if node == claim.leader}
+    require_equal(set(claim.zones), zones, "the zones that are cut off")
+    require_equal(facts.truth.state(claim.leader, claim.step).role, "leader", "the role")
 
 
 @verifies(claims.ProcessStateChanged)

@@ -7,6 +7,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from cluster.commands.zone_options import parse_zones
 from cluster.core.detect.phi import DETECTORS
 from cluster.debugger import claims
 from cluster.debugger.answers.reasons import render_reasons
@@ -81,11 +82,23 @@ WITH_TUNING = Setup(
         "at 3.7 latency n5 all 400ms for 1s",
     ),
 )
+WITH_ZONES = Setup(
+    seed=4,
+    steps=1,
+    uniform_environment=True,
+    fault_kinds=(),
+    zones=parse_zones("three-zones"),
+    script=(
+        "at 0.1 transfer n1",
+        *(f"at 0.{number} set election-timeout {number}00ms at n5" for number in range(2, 9)),
+        "at 0.5 isolate zone:az2 for 2s",
+    ),
+)
 GOSSIP_BUGS = ("reuse_generation", "purge_tombstones_early", "count_stale_heartbeats", "ignore_local_pause")
 WITH_GOSSIP_BUGS = tuple(
     load_repro(str(Path(__file__).parents[2] / "sim" / "repros" / f"{bug}.json")).setup for bug in GOSSIP_BUGS
 )
-SAMPLE = (*(Setup(seed=seed, steps=6_000) for seed in (0, 14, 20)), WITH_SNAPSHOTS, *WITH_BUGS, WITH_TUNING)
+SAMPLE = (*(Setup(seed=seed, steps=6_000) for seed in (0, 14, 20)), WITH_SNAPSHOTS, *WITH_BUGS, WITH_TUNING, WITH_ZONES)
 HARD_SITUATIONS = {
     "append rejected: conflict",
     "append rejected: missing_entry",

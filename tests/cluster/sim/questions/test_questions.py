@@ -80,7 +80,7 @@ def test_invalid_questions_are_explained() -> None:
     debugger = open_script(PAUSE, "at 0.5 crash follower for 1s")
     for line, message in {
         "what now": "column 6: .*'if'",
-        "what if crash n1": "column 9: .*a change",
+        "what if heal": "column 9: .*a change",
         "what if fault lasts 2h": "up to 60s",
         "what if drop fault seeds 2": "5 to 50 seeds",
         "what if drop fault 9": "no fault #9",

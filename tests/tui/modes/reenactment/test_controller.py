@@ -11,13 +11,15 @@ import pytest
 from msgspec.structs import replace
 
 import cluster
+from cluster.commands.places import Places
+from cluster.commands.zone_options import parse_zones
 from cluster.core.types import MS, SECOND
 from cluster.debugger.built_in.protocols import PROTOCOLS
 from cluster.debugger.debug_commands import parse_command
 from cluster.lab.session.journal import Journal
 from cluster.lab.session.playback import Playback
 from cluster.telemetry.event_types.traffic import KIND_USER_NODES
-from cluster.telemetry.events import FaultBegan, FaultEnded, RoleReported, SupervisorTick
+from cluster.telemetry.events import FaultBegan, FaultEnded, PlacesChanged, RoleReported, SupervisorTick
 from tests.tui.running_app import dashboard, painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.debugger import lab_keys
@@ -217,6 +219,28 @@ async def test_impossible_reenactment_is_refused_without_a_worker(replay, stoppe
         await until(pilot, lambda: toasts(app))
         assert reason in toasts(app)[0]
         assert (app.store.ui.prompt, stopped_workers) == (None, [])
+
+
+@pytest.mark.exhaustive
+async def test_healthy_lab_with_zones_answers_why_slow_and_offers_what_if(replay):
+    places = PlacesChanged(LAB.at_us, Places(parse_zones("three-regions")), "start")
+    lab = replace(LAB, profile="lan", election_min_us=SECOND)
+
+    async def wait_for(pane, words):
+        await until(pilot, lambda: isinstance(app.screen, Overlay) and words in text_of(app, pane))
+
+    async with replay((lab, places, elect(500, "n2", 1))) as (app, pilot):
+        await pilot.press("W")
+        await wait_for("overlay", "The median write from ap takes 231 ms")
+        await pilot.press("left")
+        await wait_for("overlay", "The median write from eu takes 161 ms")
+        await pilot.press("escape")
+        await painted(pilot)
+        assert app.store.ui.screen == "live"
+
+        await pilot.press("I", "I")
+        await wait_for("overlay", "with the leader in eu")
+        assert "n2 leads from us" in text_of(app, "overlay")
 
 
 @pytest.mark.exhaustive
