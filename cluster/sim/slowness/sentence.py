@@ -9,6 +9,9 @@ from cluster.sim.slowness.shares import RETRY_KINDS, is_noticeable
 from cluster.text.durations import round_to_ms
 from cluster.text.phrases import join_words
 
+# Real processes add up to this much to a write on an idle machine, and a median of a few writes varies by this share.
+_LIVE_EXCESS_US: Final[Micros] = 15 * MS
+_LIVE_EXCESS_SHARE: Final = 0.1
 _WHOLE_MS_FROM_US: Final[Micros] = 10 * MS  # below this, most parts would be rounded to 0 ms
 
 
@@ -24,12 +27,22 @@ def format_ms(time_us: Micros, total_us: Micros) -> str:
 
 
 def build_sentence(answer: SlowWrite, zones: Zones) -> str:
-    shares = answer.shares
     total_us = answer.total_us
     origin = f" from {answer.zone}" if answer.zone else ""
+    opening = f"The median write{origin} takes {format_ms(total_us, total_us)}"
+    causes = _describe_causes(answer, zones)
     live_us = answer.latency.live_us
-    measured = "" if live_us is None else f" in the simulator, and {format_ms(live_us, total_us)} live"
-    opening = f"The median write{origin} takes {format_ms(total_us, total_us)}{measured}."
+    if live_us is None:
+        return f"{opening}. {causes}"
+    opening += f" simulated, and {format_ms(live_us, total_us)} live"
+    if live_us - total_us <= max(_LIVE_EXCESS_US, _LIVE_EXCESS_SHARE * total_us):
+        return f"{opening}. {causes}"
+    return f"{opening}: a busy machine may cause that gap. In the simulation, {causes[0].lower()}{causes[1:]}"
+
+
+def _describe_causes(answer: SlowWrite, zones: Zones) -> str:
+    shares = answer.shares
+    total_us = answer.total_us
     causes = []
     if shares.distance_us:
         causes.append(("distance", shares.distance_us))
@@ -41,11 +54,11 @@ def build_sentence(answer: SlowWrite, zones: Zones) -> str:
     is_rest_noticeable = is_noticeable(shares.other_us, total_us)
     if not any(part.kind in RETRY_KINDS for part in answer.parts) and not shares.faults:
         if not shares.distance_us and any(voter.blocking_faults for voter in answer.voters):
-            return f"{opening} No fault is on its path, but the quorum has fewer voters to choose from."
+            return "No fault is on its path, but the quorum has fewer voters to choose from."
         if not shares.distance_us:
-            return f"{opening} No fault delays it."
+            return "No fault delays it."
         if not is_rest_noticeable:
-            return f"{opening} Nothing is slow beyond distance: {_describe_distance(answer, zones)}."
+            return f"Nothing is slow beyond distance: {_describe_distance(answer, zones)}."
     if is_rest_noticeable:
         causes.append(("the local network, disks and queues", shares.other_us))
 
@@ -55,7 +68,7 @@ def build_sentence(answer: SlowWrite, zones: Zones) -> str:
     clauses += [f"{name} for {format_ms(time_us, total_us)}" for name, time_us in others]
     *first, last = clauses
     listing = ", ".join([*first, f"and {last}"]) if first else last
-    return f"{opening} {listing}{_describe_detour(answer, zones)}."
+    return f"{listing}{_describe_detour(answer, zones)}."
 
 
 def _name_fault(answer: SlowWrite, number: int) -> str:

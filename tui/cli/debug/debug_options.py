@@ -23,6 +23,7 @@ COMMANDS_HELP = """\
   why n3 suspected       Explain a suspicion, or why there is none; add
                          'by n1' to choose the observer
   why no leader|writes   Explain the outage at this step, or the last one
+  why slow [from eu]     Split a write's latency into distance and faults
   why rumor [at n7]      Show how a rumor spread, and what delayed it
   find PATTERN           List the matches after this step
   show [NODES] [PART]    Show node state: log, progress, store, phi, gossip
@@ -32,12 +33,14 @@ COMMANDS_HELP = """\
                          of its failure
   drop [m906]            Drop a message in a new branch
   delay [m906] 80ms      Delay a message in a new branch
-  crash n3 for 1s        Run a fault, put, rumor, tune or set in a new branch
+  crash n3 for 1s        Run a lab command, such as a fault, get, rtt or set,
+                         in a new branch
   branches, branch b     List the branches, or switch to one
   undo                   Return to the parent branch
   compare [a]            Compare this branch with another
   what if [CHANGE]       Compare reruns with and without a change, such as
-                         'fault lasts 100ms'; alone, list the usual ones
+                         'fault lasts 100ms', 'transfer eu' or 'crash us';
+                         alone, list the usual ones
   blame                  Find where an injected bug caused the violation
   experiment 1           Undo a cause of your program's failure, in a branch
   drop fault 1           Rerun without that fault, in a new branch
@@ -65,6 +68,7 @@ Examples:
   faultline debug 4 --calm --do 'to role leader' --do why
   faultline debug 4 --calm --do 'to VoteResponse' --do drop --do compare
   faultline debug 4 --calm --script pause.txt --do 'why n3 suspected'
+  faultline debug 4 --calm --zones three-regions --do 'why slow'
   faultline debug repro-17.json --do 'why violation' --do blame
   faultline debug repro.json ./node.py --do 'to m7' --do drop --do compare
   faultline debug repro.json ./node.py --do 'to m7' --do pdb
