@@ -11,8 +11,6 @@ These two say the same:
 A preset's name can take the place of the zones, and `rtt=2ms` sets every round trip that is not listed.
 """
 
-# allow-file(prose): parses an option and the lines of a script
-
 import re
 from collections.abc import Sequence
 from itertools import combinations
@@ -123,8 +121,9 @@ class _Draft:
         for zone in self._zones:
             if zone.name == name:
                 raise UsageError(f"the zone {name} is declared twice")
-            for node in set(nodes).intersection(zone.nodes):
-                raise UsageError(f"{node} is in two zones: {zone.name} and {name}")
+            for node in nodes:
+                if node in zone.nodes:
+                    raise UsageError(f"{node} is in two zones: {zone.name} and {name}")
         if len(self._zones) == ZONES_MAX:
             raise UsageError(f"a cluster can have at most {ZONES_MAX} zones")
         self._zones.append(Zone(name, nodes))

@@ -67,7 +67,7 @@ _USER_NODE_ORDER = "partition latency loss pause dup reorder crash power skew dr
 # Words that can precede a verb, each followed by one argument: `at 3`, `before 700`, `every 5s for 1min`.
 _TIMING_WORDS = ("at", "before", "every", "for")
 _ZONE_PREFIXES = re.compile(rf"(?<![^\s,]){ZONE_PREFIX}")
-_ZONE_PREFIX_AT_END = re.compile(rf"(?<= from ){ZONE_PREFIX}(?=\S+\Z)")
+_ZONE_PREFIX_AT_END = re.compile(rf"(?<= from ){ZONE_PREFIX}(?=\S+\Z)")  # allow(prose): a command's syntax
 
 
 def faults_of(lab: LabKind) -> list[FaultDisplay]:

@@ -151,7 +151,7 @@ def _are_possible_places(places: Places) -> bool:
         return False
     try:
         check_zones(places.zones)
-        for node in {each.node for each in places.settings}:
+        for node in dict.fromkeys(each.node for each in places.settings):
             places.policy_of(node, Policy())
     except UsageError:
         return False

@@ -103,7 +103,7 @@ def test_round_trip_changes_at_once_and_survives_heal_but_not_undo():
 
 def test_read_at_a_node_says_when_it_is_stale():
     script = """
-        at 0 transfer us
+        at 0 transfer n1
         at 1 put x 1
         at 2 isolate eu for 3s
         at 3 put x 2 from us
@@ -114,8 +114,8 @@ def test_read_at_a_node_says_when_it_is_stale():
     """
     stale, fresh, rejected, unreachable = run_lines(script)[4:]
     assert stale[1].startswith("x = 1 (n3, revision ")
-    # The write first asks n2, retries 50 ms later at n1, and commits through ap in 150 ms.
-    assert stale[1].endswith("stale: x = 2 was acknowledged 799 ms earlier")
+    # The write commits through ap, in 150 ms.
+    assert stale[1].endswith("stale: x = 2 was acknowledged 849 ms earlier")
     assert fresh[1].startswith("x = 2 (n2")
     assert "stale" not in fresh[1]
     assert rejected == (

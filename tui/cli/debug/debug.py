@@ -29,10 +29,11 @@ from tui.cli.exits import GOOD, VIOLATION, print_error
 from tui.cli.own.options import ProgramCommand
 from tui.cli.share_options import reject_share
 from tui.modes.picture.formats import add_drawn_formats
+from tui.option_types import given_or_none
 lazy from cluster.commands.script import ScriptLine, parse_script_lines
 lazy from cluster.debugger.built_in.protocols import PROTOCOLS
 lazy from cluster.debugger.debug_commands import ExportSteps, Save, command_name, parse_command
-lazy from cluster.lab.supervisor.profiles import check_spec
+lazy from cluster.lab.supervisor.spec_completion import complete_spec
 lazy from cluster.sim.debugging.debugger import Debugger
 lazy from cluster.sim.reenactment.saved_branch import find_plan
 lazy from cluster.text.output_files import check_output, write_output
@@ -76,8 +77,10 @@ def command(
     if not is_interactive:
         reject_share(share, "--do or --json")
     if options["live"]:
-        reject_run_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "bugs", "tuning"))
-        spec = _build_lab_spec(target, options["nodes"], options["bugs"], options["tuning"])
+        allowed = ("live", "for_us", "nodes", "bugs", "tuning", "zones")
+        reject_run_options(ctx, "cannot be used with --live", allowed=allowed)
+        nodes = given_or_none(ctx, "nodes") or 0
+        spec = _build_lab_spec(target, nodes, options["bugs"], options["tuning"], options["zones"])
         for_us = options["for_us"]
         if is_interactive:
             return show_live_debugger(spec, write_output, for_us, share)
@@ -167,12 +170,13 @@ def _require_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
     return commands
 
 
-def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[TuningChange, ...]) -> LabSpec:
+def _build_lab_spec(
+    seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[TuningChange, ...], zones: str
+) -> LabSpec:
     """Build the spec that `faultline live` would use, with message tracing enabled from the start."""
     if seed and not (seed.isascii() and seed.isdigit() and int(seed) <= SEED_MAX):
         raise UsageError(
             f"{seed!r} is not a valid seed: --live starts a new cluster and accepts only a seed from 0 to {SEED_MAX}"
         )
     spec = LabSpec(nodes=nodes, seed=int(seed) if seed else None, injected_bugs=bugs, tuning=tuning, tracing=True)
-    check_spec(spec)
-    return spec
+    return complete_spec(spec, zones).spec
