@@ -32,7 +32,7 @@ _DEFAULT_POLICIES: dict[str, RaftPolicy | GossipPolicy | DetectPolicy | ClientPo
 SAFEGUARDS = ("pre_vote", "check_quorum")
 DETECTOR_NAMES = ("akka", "normal", "cassandra", "timeout")
 ELECTION_TIMEOUT = "election_timeout"  # "1s" means from 1 s to twice that, as in etcd; "1s-3s" gives both ends
-STARTUP_SETTINGS = ("snapshot_every", "window")  # a running node ignores a change
+STARTUP_SETTINGS = ("snapshot_every",)  # a running node ignores a change
 # The displayed names that are not simply the field's name without its unit.
 _DISPLAY_NAMES = {ELECTION_TIMEOUT: "election-timeout", "heartbeat_us": "heartbeat-interval", "decider": "detector"}
 

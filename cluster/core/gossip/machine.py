@@ -83,7 +83,8 @@ class Gossip:
     ) -> None:
         if datagram_bytes_max is None:
             datagram_bytes_max = DATAGRAM_BYTES_MAX + max(0, nodes_max - NODES_MAX) * DIGEST_BYTES_MAX
-        assert policy.mtu_bytes + nodes_max * DIGEST_BYTES_MAX + ENVELOPE_BYTES_MAX <= datagram_bytes_max, (
+        self._mtu_bytes_max = datagram_bytes_max - nodes_max * DIGEST_BYTES_MAX - ENVELOPE_BYTES_MAX
+        assert policy.mtu_bytes <= self._mtu_bytes_max, (
             "deltas and digests share a datagram"
         )
         self._nodes_max = nodes_max
@@ -195,11 +196,8 @@ class Gossip:
         self._classify_peers()
 
     def retune(self, policy: GossipPolicy) -> None:
-        """Replace the policy without moving the next round.
-
-        `policy.mtu_bytes` must not increase, because only the constructor checks it against `datagram_bytes_max`.
-        """
-        assert policy.mtu_bytes <= self._policy.mtu_bytes
+        """Replace the policy without moving the next round."""
+        assert policy.mtu_bytes <= self._mtu_bytes_max, "a full message fits in a datagram"
         self._policy = policy
 
     def retune_and_reschedule(self, policy: GossipPolicy, now: Micros) -> None:

@@ -141,6 +141,7 @@ def test_nodes_with_a_long_timeout_lose_the_election_even_after_a_restart(seed):
     "script",
     [
         "at 0 set pre_vote off at n5\nat 1 isolate n5 for 2s",
+        "at 0 set mtu_bytes 512 at n2\nat 1 undo",
         "at 0 set check_quorum off at leader\nat 1 isolate leader for 3s",
         "at 0 set election-timeout 2s at leader\nat 1 isolate leader for 6s",
         "at 0 set election-timeout 2s\nat 0 crash all for 1s\nat 8 isolate leader for 6s",
