@@ -8,7 +8,8 @@ writes around it tell the two apart. After a pause, the next write is fast. On a
 the gap is part of a slow period. A gap is therefore *undecided* until the next write has succeeded.
 
 In a cluster with zones, a request counts as sent later by the time that distance adds to it. A write from a far zone
-is therefore slow only if it takes `OUTAGE_MIN_US` longer than usual.
+is therefore slow only if it takes `OUTAGE_MIN_US` longer than usual. Far clients also leave gaps merely because their
+requests are on the way, so a gap must be that much longer than the distance of the latest request that succeeded.
 
 Invariant: the totals never decrease, and no time is both slow and an outage.
 """
@@ -72,6 +73,7 @@ class OutageMeter:
         self._last_us: Micros = 0
         self._failed_us: Micros = -1  # the latest failure
         self._latency_us: Micros = 0  # of the request that has just succeeded
+        self._distance_us: Micros = 0  # of the latest request that succeeded
         self._write_latency_us: Micros = 0  # the highest in the latest batch of successful writes
         self._batch_us: Micros = 0  # when that write succeeded
         self._has_writes = False
@@ -98,9 +100,12 @@ class OutageMeter:
 
         sent_us = self._invoked_us.pop(line.process, line.at_us) - self._distances_us.pop(line.process, 0)
         # The prediction is repeated, because another leader may have served the request.
-        request = Period(min(sent_us + self._predict_distance_us(line), line.at_us), line.at_us)
+        distance_us = self._predict_distance_us(line)
+        request = Period(min(sent_us + distance_us, line.at_us), line.at_us)
         self._latency_us = request.length_us if line.kind == "ok" else 0
-        if line.kind != "ok":
+        if line.kind == "ok":
+            self._distance_us = distance_us
+        else:
             self._failed_us = line.at_us
         # A read needs no disk, so it says little about the writes. Some workloads have nothing else, though.
         is_write = line.kind == "ok" and not (is_read and self._has_writes)
@@ -185,6 +190,8 @@ class OutageMeter:
 
     def _has_demand(self, gap: Period, waited_us: Micros) -> bool:
         """Return whether the clients went unserved in a gap, at whose end one of them had waited for `waited_us`."""
+        if self._distance_us and gap.length_us < OUTAGE_MIN_US + self._distance_us:
+            return False
         return waited_us >= _DEMAND_MIN_US or self._failed_us - gap.begin_us > _DEMAND_MIN_US
 
     def _decide_gaps_before(self, invoked_us: Micros) -> None:
