@@ -106,6 +106,29 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
 
 
 @pytest.mark.exhaustive
+def test_zone_is_targeted_with_keys_and_its_loss_is_explained(terminal: OpenTerminal) -> None:
+    t = terminal(80, 24)
+    t.start("live", "--zones", "three-regions")
+    t.until(r"Healthy: n\d leads from", "Z Zone")
+    t.press("Z", "t")
+    latencies = [rf"^ {zone} .* write +[\d.]+ m?s .* read +[\d.]+ m?s" for zone in ("us", "eu", "ap")]
+    t.until("commits in ≥80 ms through eu", "eu  80 ms from us", "n3 or n4", *(f"(?m){each}" for each in latencies))
+    t.press("Z", "i")
+    t.until(
+        r"target eu \(n3 n4\)",
+        "commits in ≥150 ms through ap",
+        r"eu .*✗ no service for [\d.]+ s: cut off from leader n[12]",
+        "eu is cut off, and its clients get no service",
+    )
+    t.press("u")
+    t.until("no faults", "commits in ≥80 ms through eu", gone="no service for")
+    t.press("6")
+    t.until(r"#1 partition eu \| us,ap", "no request from eu succeeded")
+    t.press("q", "q")
+    assert "over 0" in t.wait_for_exit()
+
+
+@pytest.mark.exhaustive
 def test_gossip_screen_shows_a_restarted_node_receiving_the_rumor(terminal: OpenTerminal) -> None:
     t = terminal(80, 24)
     t.start("live", "--nodes", "3")

@@ -16,7 +16,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.commands import parse
-from cluster.commands.model import Rumour
+from cluster.commands.model import Rumour, SetAtNodes, SetRoundTrip
 from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
@@ -195,9 +195,12 @@ class Store:
         asked = verb is not None and (verb.group in _INFORMATIVE_GROUPS or verb.verb in _INFORMATIVE_VERBS)
         asked = asked or event.outcome is CommandOutcome.NEEDLESS
         if event.ok and verb is not None and verb.verb == "rumour":
-            rumour = parse(text)
+            rumour = parse(text, self.view.dialect)
             asked = isinstance(rumour, Rumour) and bool(rumour.origin_hint)
         message_includes_command = verb is not None and verb.group == "messages"
+        # Its response has the old value, and may warn of a short timeout.
+        if event.ok and verb is not None and verb.verb in ("set", "rtt"):
+            asked = message_includes_command = isinstance(parse(text, self.view.dialect), SetAtNodes | SetRoundTrip)
         text = name_servers(self.view, text)  # keys send node IDs
         return CommandResponse(text, event.ok, event.answer, undoable, asked, message_includes_command)
 

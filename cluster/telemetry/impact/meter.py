@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.event_types.service_report import Periods, ServiceReport
 from cluster.telemetry.impact.model import Baseline, Harm, Meter, Reading, Source
+from cluster.telemetry.queries.zones import is_unserved, list_zone_services
 from cluster.telemetry.reducers.freeze import lab_duration_us
 from cluster.telemetry.view import ClusterView
 
@@ -39,6 +40,11 @@ def take_reading(view: ClusterView, at_us: Micros) -> Reading:
         return Reading(at_us, Source.APPLICATION, ok=ended - failed, failed=failed)
     failed = ops.failed + ops.unknown
     has_clients = ops.rate > 0 or view.has_user_nodes  # only the built-in workload reports its rate
+    services = list_zone_services(view)
+    unserved_us = {each.zone: each.unserved_us for each in services if is_unserved(view, each)}
+    if ops.service is not None and ops.service.is_down:  # the outage covers the zones that it has newly reached
+        known = view.impact.newest_reading.unserved_us
+        unserved_us = {zone: each_us for zone, each_us in unserved_us.items() if zone in known}
     return Reading(
         at_us,
         ok=ops.ok,
@@ -46,6 +52,8 @@ def take_reading(view: ClusterView, at_us: Micros) -> Reading:
         unavailable_us=ops.unavailable_us,
         pending=ops.invoked - ops.ok - failed if has_clients else 0,
         latency_us=ops.p50_us or view.impact.newest_reading.latency_us,
+        writes_us={each.zone: each.write_us for each in services if each.write_us is not None},
+        unserved_us=unserved_us,
     )
 
 
@@ -67,6 +75,7 @@ def measure(meter: Meter, reading: Reading, length_us: Micros, *, has_faults: bo
     baseline = meter.baseline
     if not has_faults:
         baseline = _update_baseline(baseline, ok, failed, reading.latency_us)
+        baseline = replace(baseline, writes_us=reading.writes_us)
 
     outage_us = advance_us = 0
     if reading.outage_us is not None:
@@ -75,8 +84,8 @@ def measure(meter: Meter, reading: Reading, length_us: Micros, *, has_faults: bo
         outage_us, advance_us = _estimate_outage(meter, reading, length_us)
     elif not ok and (reading.is_blocked or baseline.busy_streak >= _STEADY_INTERVALS):
         outage_us = length_us
-    harm = Harm(outage_us)
-    if baseline.is_fast:
+    harm = Harm(outage_us, unserved_us=_measure_unserved(meter.reading, reading))
+    if baseline.is_fast or reading.writes_us:  # the slow periods of a lab with zones allow for the distances
         harm = replace(harm, slow_us=reading.slow_us - meter.reading.slow_us)
 
     expected = baseline.failed_share * (ok + failed)
@@ -84,9 +93,21 @@ def measure(meter: Meter, reading: Reading, length_us: Micros, *, has_faults: bo
         failing_us = length_us * failed // (ok + failed)
         harm = replace(harm, failed=failed, failing_us=max(0, failing_us - outage_us))
     # The requests that waited through an outage raise the median, but that harm has been counted.
-    if not outage_us and (ok or reading.pending) and reading.latency_us > baseline.slower_from_us:
+    if reading.writes_us:  # the median of all zones depends on which of them are served
+        if not outage_us and ok and (write_us := baseline.find_slower_write_us(reading.writes_us)):
+            harm = replace(harm, slower_us=length_us, latency_us=write_us)
+    elif not outage_us and (ok or reading.pending) and reading.latency_us > baseline.slower_from_us:
         harm = replace(harm, slower_us=length_us, latency_us=reading.latency_us)
     return Meter(reading, baseline, advance_us, was_serving=ok > 0), harm
+
+
+def _measure_unserved(last: Reading, reading: Reading) -> dict[str, Micros]:
+    """Return the growth of each zone's time without service. The first reading of such a time has all of it."""
+    grown_us = {}
+    for zone, unserved_us in reading.unserved_us.items():
+        last_us = last.unserved_us.get(zone, 0)
+        grown_us[zone] = unserved_us - last_us if unserved_us >= last_us else unserved_us
+    return grown_us
 
 
 def _estimate_outage(meter: Meter, reading: Reading, length_us: Micros) -> tuple[Micros, Micros]:

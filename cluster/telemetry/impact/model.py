@@ -1,5 +1,6 @@
 """The impact's types. Points in time are machine times, and durations are in lab time."""
 
+from collections import Counter
 from enum import StrEnum, auto
 
 import msgspec
@@ -9,9 +10,12 @@ from cluster.telemetry.run_story.model import Entry
 
 # A late response is still a response, so ten seconds of them rank like an outage of one second.
 SLOWNESS_DISCOUNT = 10
+# A zone is typically one of three, so three seconds in which its clients get no service rank like an outage of one.
+ZONE_DISCOUNT = 3
 # A busy machine can double a median of a few milliseconds. A slower interval must exceed both of these.
 _SLOWER_FACTOR = 3
 _SLOWER_MARGIN_US: Micros = 25 * MS
+_ZONE_SLOWER_FACTOR = 1.25  # a zone's median is mostly distance, which does not vary
 _SLOW_RESPONSE_US: Micros = 100 * MS  # as in `cluster.check.outages`
 
 
@@ -38,6 +42,7 @@ class Harm(msgspec.Struct, frozen=True, array_like=True, gc=False):
         failing_us: The time outside outages, multiplied by the share of the requests that failed in it.
         slower_us: The time in which the median latency was far above the usual. `latency_us` is the highest median.
         slow_us: The slow periods, unless the system is always slow. They can overlap with `slower_us`.
+        unserved_us: For how long each zone's clients had no success, if that outlasted the outage of all clients.
     """
 
     outage_us: Micros = 0
@@ -46,6 +51,11 @@ class Harm(msgspec.Struct, frozen=True, array_like=True, gc=False):
     slower_us: Micros = 0
     latency_us: Micros = 0
     slow_us: Micros = 0
+    unserved_us: dict[str, Micros] = {}
+
+    @property
+    def zone_cost_us(self) -> Micros:
+        return max(self.unserved_us.values(), default=0) // ZONE_DISCOUNT
 
     @property
     def delay_cost_us(self) -> Micros:
@@ -54,7 +64,7 @@ class Harm(msgspec.Struct, frozen=True, array_like=True, gc=False):
     @property
     def cost_us(self) -> Micros:
         """The length of an equally bad outage, by which harm is ranked."""
-        return self.outage_us + self.failing_us + self.delay_cost_us
+        return self.outage_us + max(self.failing_us, self.zone_cost_us) + self.delay_cost_us
 
     def __add__(self, other: Harm) -> Harm:
         return Harm(
@@ -64,6 +74,7 @@ class Harm(msgspec.Struct, frozen=True, array_like=True, gc=False):
             slower_us=self.slower_us + other.slower_us,
             slow_us=self.slow_us + other.slow_us,
             latency_us=max(self.latency_us, other.latency_us),
+            unserved_us=dict(Counter(self.unserved_us) + Counter(other.unserved_us)),
         )
 
 
@@ -90,6 +101,9 @@ class Reading(msgspec.Struct, frozen=True, array_like=True, gc=False):
     # The totals of the `ServiceReport`, as they stood at `at_us`. They are filled in when the wait ends.
     outage_us: Micros | None = None
     slow_us: Micros = 0
+    # By zone: the median write, and the time without service if that is long and the other zones are served.
+    writes_us: dict[str, Micros] = {}
+    unserved_us: dict[str, Micros] = {}
 
 
 class Baseline(msgspec.Struct, frozen=True, array_like=True):
@@ -99,6 +113,15 @@ class Baseline(msgspec.Struct, frozen=True, array_like=True):
     failed_share: float = 0.0
     busy_streak: int = 0
     intervals: int = 0
+    writes_us: dict[str, Micros] = {}  # the latest median of each zone
+
+    def find_slower_write_us(self, writes_us: dict[str, Micros]) -> Micros:
+        """Return the highest of the zones' medians that are well above their usual ones, or 0."""
+        slower_us = [0]
+        for zone, usual_us in self.writes_us.items():
+            if writes_us.get(zone, 0) > max(_ZONE_SLOWER_FACTOR * usual_us, usual_us + _SLOWER_MARGIN_US):
+                slower_us.append(writes_us[zone])
+        return max(slower_us)
 
     @property
     def slower_from_us(self) -> Micros:

@@ -17,6 +17,7 @@ from cluster.commands.roster import Pair, reachable_both_ways
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.queries.node_settings import find_policy
 from cluster.telemetry.queries.reachability import list_blocked_links
 from cluster.telemetry.reducers.freeze import lab_us
 from cluster.telemetry.reducers.overload import disk_wait_us, has_injected_disk_delay
@@ -107,7 +108,8 @@ def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset
         return QuorumStatus(NO_LEADER, voters)
     since_us = view.commit_progress.since_us
     waited_us = lab_us(view, view.now_us) - lab_us(view, since_us) if since_us else 0  # in lab time
-    if waited_us >= max(_COMMIT_STALLED_US, 4 * (view.lab.heartbeat_us if view.lab else 0)):
+    stalled_us = max(_COMMIT_STALLED_US, 4 * (view.lab.heartbeat_us if view.lab else 0))
+    if waited_us >= stalled_us + view.zones.predict_commit_us(leader, voters_of(view)):
         return QuorumStatus(NO_WRITES, voters, leader, f"nothing committed for {waited_us // SECOND} s")
     return QuorumStatus(QUORUM, voters, leader)
 
@@ -122,8 +124,8 @@ def _largest_group_among(view: ClusterView, voters: list[NodeId], blocked: dict[
 
 def has_quorum_contact(view: ClusterView, leader: NodeState) -> bool:
     """Return whether the leader is running and connected to a majority, which has responded recently."""
-    # Check-quorum allows the longest election timeout, which is twice the shortest.
-    limit_us = 2 * view.lab.election_min_us if view.lab else 0
+    # Check-quorum allows the longest election timeout.
+    limit_us = find_policy(view, leader.node).raft.election_max_us if view.lab else 0
     return (
         is_running(view.nodes[leader.node])
         and leader.quorum_age_us <= limit_us

@@ -8,12 +8,14 @@ time that the machine itself needs. Only the clients' latencies are measured.
 """
 
 from collections.abc import Iterable, Mapping
+from math import ceil
 from typing import NamedTuple
 
 from cluster.commands.roster import Pair
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.faults.plan import LinkFault
 from cluster.telemetry.event_types.service_report import ZoneService
+from cluster.telemetry.events import NodeState
 from cluster.telemetry.queries.memoize import memoize_last
 from cluster.telemetry.queries.quorum import (
     QUORUM,
@@ -28,6 +30,7 @@ from cluster.telemetry.view import ClusterView
 
 # A client gives up on a request after a second. Until then, its wait may be just one slow response.
 _UNSERVED_MIN_US: Micros = SECOND
+_RATE_SAMPLES = 4  # two seconds; far clients write in bursts, which one sample can miss
 
 
 class CommitPath(NamedTuple):
@@ -96,6 +99,20 @@ def _predict_ack_us(view: ClusterView, links: Mapping[Pair, LinkFault], leader: 
 
 def _is_erratic(link: LinkFault) -> bool:
     return bool(link.loss or link.reorder or link.jitter_us or link.bytes_per_s)
+
+
+def list_round_trips_us(view: ClusterView, state: NodeState) -> dict[NodeId, Micros]:
+    """Return the round trips that a node has measured, but none that is shorter than the distance.
+
+    With several gossip exchanges on the way, a node can mistake the response to an earlier one for that to its sample.
+    """
+    return {peer: max(rtt_us, 2 * view.zones.one_way_us(state.node, peer)) for peer, rtt_us in state.rtt}
+
+
+def count_in_flight(view: ClusterView, leader: NodeId, follower: NodeId) -> int:
+    """Return the number of entries by which a healthy follower can trail because of its distance alone."""
+    writes_per_s = max((sample.commit_per_s for sample in view.series[-_RATE_SAMPLES:]), default=0)
+    return ceil(writes_per_s * 2 * view.zones.one_way_us(leader, follower) / SECOND)
 
 
 def list_zones_of(view: ClusterView, nodes: Iterable[NodeId]) -> list[str]:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, SECOND, Micros, NodeId, Role
 from cluster.telemetry.events import RoleReported, SupervisorTick
+from cluster.telemetry.queries.node_settings import are_timeouts_too_short, find_longest_election_timeout_us
 from cluster.telemetry.queries.own_clock import mark_own_clock
 from cluster.telemetry.reducers.freeze import lab_us
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, SchedulingDelay, UnexplainedElection
@@ -93,15 +94,25 @@ def with_unexplained_election(view: ClusterView, event: RoleReported) -> Cluster
 
 
 def is_disturbed(view: ClusterView) -> bool:
-    """Return whether a fault is active or has just ended, or a node is paused or down."""
+    """Return whether a fault is active or has just ended, a node is paused or down, or the settings are to blame."""
+    if are_timeouts_too_short(view) or _follows_change_of_places(view, view.now_us):
+        return True
     if view.faults or any(node.process in ("paused", "down") for node in view.nodes.values()):
         return True
     return any(_is_aftermath(view, past.ended_us, view.now_us) for past in view.past_faults[-1:])
 
 
+def _follows_change_of_places(view: ClusterView, at_us: Micros) -> bool:
+    """A longer round trip opens a gap in the heartbeats once, even if the timeouts suit it afterwards."""
+    changed_us = view.story.places_changed_us
+    return bool(changed_us) and _is_aftermath(view, changed_us, at_us)
+
+
 def _follows_disturbance(view: ClusterView) -> bool:
     """Return whether the last leader was lost to a fault, a command or a restart, however long its election takes."""
     lost_us = view.leader_terms[-1].ended_us or view.now_us
+    if _follows_change_of_places(view, lost_us):
+        return True
     ends_us = [past.ended_us for past in view.past_faults[-1:]]
     # A restarted process runs only some time after its fault has ended.
     ends_us += [node.since_us for node in view.nodes.values() if node.epoch > 1]
@@ -109,7 +120,7 @@ def _follows_disturbance(view: ClusterView) -> bool:
 
 
 def _is_aftermath(view: ClusterView, ended_us: Micros, at_us: Micros) -> bool:
-    timeout_us = view.lab.election_min_us if view.lab else 0
+    timeout_us = find_longest_election_timeout_us(view) // 2  # the start of its range
     return lab_us(view, at_us) - lab_us(view, ended_us) < _AFTERMATH_TIMEOUTS * timeout_us
 
 

@@ -14,7 +14,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry import events as e
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
-from cluster.telemetry.run_story.wording import shorten_fault
+from cluster.telemetry.run_story.wording import name_zones, shorten_fault
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_duration
 from cluster.text.event_phrases import format_election, format_predicate
@@ -88,6 +88,13 @@ def _describe_tuning(before: ClusterView, view: ClusterView, event: e.TuningChan
     return changed and f"{'tuned' if event.cause == 'tune' else 'tuning reverted'}: {changed}"
 
 
+def _describe_places(before: ClusterView, view: ClusterView, event: e.PlacesChanged) -> str:
+    if event.cause not in ("command", "undo"):
+        return ""
+    command = name_zones(view, event.text)
+    return f"undo {command}" if event.cause == "undo" else command
+
+
 def _describe_freeze(before: ClusterView, view: ClusterView, event: e.FreezeChanged) -> str:
     return (
         f"lab resumes after a freeze of {format_duration(event.at_us - before.now_us)}"
@@ -104,6 +111,7 @@ _EVENT_DESCRIBERS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = 
     e.RoleReported: _describe_role_change,
     e.FaultBegan: _describe_fault_began,
     e.FaultEnded: _describe_fault_ended,
+    e.PlacesChanged: _describe_places,
     e.TuningChanged: _describe_tuning,
     e.FreezeChanged: _describe_freeze,
     e.CheckStatusChanged: _describe_check_change,

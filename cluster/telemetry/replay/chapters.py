@@ -33,6 +33,7 @@ _CHAPTER_EVENTS: Final = frozenset(
         e.FaultEnded,
         e.FaultPlanChanged,
         e.TuningChanged,
+        e.PlacesChanged,
         e.FreezeChanged,
         e.CommandDone,
         e.TelemetryLost,
@@ -44,7 +45,7 @@ QUIET_US: Micros = SECOND
 # Replaces `QUIET_US` if the event is an operator's action, such as injecting a fault. It is shorter, so that
 # consecutive actions get separate chapters while their consequences do not.
 OPERATOR_QUIET_US: Micros = SECOND // 2
-_OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.TuningChanged, e.FreezeChanged)
+_OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.TuningChanged, e.PlacesChanged, e.FreezeChanged)
 # Seeking to a chapter also replays the effects that follow its start within this time, so that the viewer sees the
 # killed node already down, or the partition already in place.
 _EFFECT_DELAY_US: Micros = SECOND // 10

@@ -5,12 +5,16 @@ never enter the story, so they cannot displace anything.
 """
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from msgspec.structs import replace
 
+from cluster.commands import model, parse
+from cluster.commands.places import PlacesCommand
 from cluster.commands.verbs import find_leading_verb
+from cluster.core.errors import UsageError
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, Micros, NodeId, Role, sorted_by_number
@@ -19,6 +23,7 @@ from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.violation_text import describe_check
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.leader_request import future_voters
+from cluster.telemetry.queries.node_settings import are_timeouts_too_short
 from cluster.telemetry.queries.own_clock import is_misread
 from cluster.telemetry.queries.reach import measure_reach
 from cluster.telemetry.reducers.bounded import truncate_line
@@ -78,6 +83,18 @@ def _on_tuning(event: events.TuningChanged, before: ClusterView, view: ClusterVi
     return view.story.with_entry(Entry(ActionKind.COMMAND, event.at_us, "undo tune"))
 
 
+def _on_places(event: events.PlacesChanged, before: ClusterView, view: ClusterView) -> Story:
+    if event.cause not in ("command", "undo"):
+        return view.story
+    kind = ActionKind.UNDO if event.cause == "undo" else ActionKind.SETTING
+    story = view.story.with_entry(Entry(kind, event.at_us, truncate_line(event.text)))
+    if (view.zones.round_trips, view.places.settings) != (before.zones.round_trips, before.places.settings):
+        story = replace(story, places_changed_us=event.at_us)
+    if are_timeouts_too_short(view) and not are_timeouts_too_short(before):
+        story = replace(story, timing_cause=story.last_id)
+    return story
+
+
 def _on_command(event: events.CommandDone, before: ClusterView, view: ClusterView) -> Story:
     verb = find_leading_verb(event.text)
     is_omitted = event.fault or (
@@ -87,7 +104,22 @@ def _on_command(event: events.CommandDone, before: ClusterView, view: ClusterVie
         return view.story
     kind = ActionKind.COMMAND if event.ok else ActionKind.FAILED_COMMAND
     detail = (event.value or "") if event.ok else event.answer
+    with suppress(UsageError):  # a failed command may not parse
+        command = parse(event.text, view.dialect)
+        if event.ok and isinstance(command, PlacesCommand):  # `_on_places` reports it
+            return view.story
+        if event.ok and isinstance(command, model.Get):
+            detail = _describe_read(event)
     return view.story.with_entry(Entry(kind, event.at_us, truncate_line(event.text), detail=truncate_line(detail)))
+
+
+def _describe_read(event: events.CommandDone) -> str:
+    """Return the value, and the end of the response if that calls it stale."""
+    # allow(prose): a recorded `CommandDone` has the label only in its response
+    _, label, reason = event.answer.rpartition("), stale: ")
+    if not label:
+        return event.value or ""
+    return f"{event.value or 'no value'}, stale: {reason}"
 
 
 def _on_membership(event: events.MembershipReported, before: ClusterView, view: ClusterView) -> Story:
@@ -417,6 +449,7 @@ def _on_clock_gap(event: events.ClockGap, before: ClusterView, view: ClusterView
 _HANDLERS: dict[type, Callable[[Any, ClusterView, ClusterView], Story]] = {
     events.LabOpened: _on_lab_opened,
     events.TuningChanged: _on_tuning,
+    events.PlacesChanged: _on_places,
     events.CommandDone: _on_command,
     events.MembershipReported: _on_membership,
     events.FaultBegan: _on_fault_began,

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.telemetry.events import SuspicionChanged
+from cluster.telemetry.queries.node_settings import are_timeouts_too_short, find_policy
 from cluster.telemetry.queries.quorum import quorum_size, voters_of
 from cluster.telemetry.queries.reachability import find_blocked_peers, find_unreachable, loses_everything
 from cluster.telemetry.reducers.freeze import lab_duration_us
@@ -143,10 +144,15 @@ def explain_late_arrival(view: ClusterView, rumour: Rumour, node: NodeId) -> Ent
 
 def explain_leader_loss(view: ClusterView, leader: NodeId, at_us: Micros, rivals: Sequence[NodeId] = ()) -> EntryId:
     """Return why `leader` could not keep leading. `rivals` are the nodes that are known to have a higher term."""
-    silence_us = 2 * view.lab.election_min_us if view.lab else 0  # the longest election timeout
+    silence_us = find_policy(view, "").raft.election_max_us if view.lab else 0
+    # A node with a shorter timeout of its own reacts to a shorter silence.
+    own_us = {
+        find_policy(view, node).raft.election_max_us for node in (leader, *rivals) if view.places.settings_of(node)
+    }
+    for each_us in (silence_us, *sorted(own_us)):
+        if cause := _find_blocker(_list_obstacles_during(view, at_us, each_us), partial(lacks_quorum, view, leader)):
+            return cause
     obstacles = _list_obstacles_during(view, at_us, silence_us)
-    if cause := _find_blocker(obstacles, partial(lacks_quorum, view, leader)):
-        return cause
     # Assume the worst of each degraded node, and see whether the leader could have done without it.
     possible = [
         each
@@ -154,7 +160,18 @@ def explain_leader_loss(view: ClusterView, leader: NodeId, at_us: Micros, rivals
         if lacks_quorum(view, leader, [*obstacles, replace(each, stopped=each.bad_links | each.bad_disks)])
         or any(_are_separated(leader, rival, [each]) for rival in rivals)
     ]
-    return _find_only_cause(view, possible + _list_clock_steps(view, {leader, *rivals}, at_us, silence_us))
+    possible += _list_clock_steps(view, {leader, *rivals}, at_us, silence_us)
+    if are_timeouts_too_short(view):
+        return ALONE if possible else view.story.timing_cause
+    return _find_only_cause(view, possible)
+
+
+def explain_unserved_zone(view: ClusterView, zone: str) -> EntryId:
+    """Return the partition that separates the zone from the leader. Its clients share its network."""
+    leader = view.leader_terms[-1].node if view.leader_terms else ""
+    partitions = [replace(each, stopped=frozenset()) for each in view.story.active_obstacles]
+    nodes = [node for node in view.zones.nodes_in(zone) if node in view.nodes]
+    return _find_blocker(partitions, lambda some: all(_are_separated(node, leader, some) for node in nodes))
 
 
 def explain_outage(view: ClusterView, began_us: Micros, ended_us: Micros) -> EntryId:

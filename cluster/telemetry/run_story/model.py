@@ -27,6 +27,8 @@ class ActionKind(StrEnum):
     REPAIR = auto()  # faults were healed or expired, or processes run again
     RUMOUR = auto()
     COMMAND = auto()
+    SETTING = auto()  # `rtt`, `clients` or `set … at`
+    UNDO = auto()  # of one of those
     MEMBERSHIP_CHANGE = auto()
     FAILED_COMMAND = auto()
     EXIT = auto()  # no fault explains the exit, but it has the effects of a crash
@@ -44,6 +46,8 @@ class EffectKind(StrEnum):
     REQUESTS_BACK = auto()
     CLIENTS_STOPPED = auto()  # in an outage
     RESPONSES_SLOW = auto()
+    ZONE_UNSERVED = auto()
+    ZONE_SERVED = auto()
     SUSPECTED = auto()
     MARKED_FAILED = auto()
     CLEARED = auto()
@@ -69,7 +73,7 @@ class Effect(msgspec.Struct, frozen=True):
     """Something that `nodes` did or underwent. A merged effect has its first time, but a rumour has its last arrival.
 
     Attributes:
-        text: A rumour, a warning, or the description of a violation or an exit.
+        text: A rumour, a warning, a zone, or the description of a violation or an exit.
         pairs: When each observer first made this decision about each peer. `list_effects` turns it into `subjects`.
         counts: How often the decision was made about each peer. `list_effects` keeps it only if one was repeated.
         last_us: When the last of those decisions was made.
@@ -153,6 +157,9 @@ class Story(msgspec.Struct, frozen=True):
         slow_cause: The cause of the newest slow period.
         suspicion_causes: The cause of each current suspicion, by observer and peer.
         stall_count: How often nodes detected a pause that no fault explains, most recently at `stalled_us`.
+        timing_cause: The command that last made the election timeouts too short for the settings or the distances.
+        places_changed_us: When a round trip or a node's own setting last changed, or 0.
+        unserved_causes: The partition that has cut off the clients of each zone.
     """
 
     entries: tuple[Entry, ...] = ()
@@ -168,6 +175,9 @@ class Story(msgspec.Struct, frozen=True):
     stall_count: int = 0
     stalled_us: Micros = 0
     slow_cause: EntryId = ALONE
+    timing_cause: EntryId = ALONE
+    places_changed_us: Micros = 0
+    unserved_causes: dict[str, EntryId] = {}
 
     @property
     def active_obstacles(self) -> list[Obstacle]:

@@ -6,6 +6,7 @@ from cluster.core.types import Micros
 from cluster.telemetry.event_types.service_report import Periods
 from cluster.telemetry.event_types.traffic import PHASE_RUNNING
 from cluster.telemetry.events import OpsCounted
+from cluster.telemetry.queries.zones import is_unserved, list_zone_services
 from cluster.telemetry.reducers.freeze import lab_us, machine_us
 from cluster.telemetry.run_story import causes
 from cluster.telemetry.run_story.model import ALONE, Effect, EffectKind, EntryId, Story
@@ -15,10 +16,10 @@ from cluster.telemetry.view import ClusterView
 def on_operations(event: OpsCounted, before: ClusterView, view: ClusterView) -> Story:
     if event.service is None:
         return _follow_old_recording(event, before, view)
-    story = _follow_outages(event, view)
+    story = _follow_zones(_follow_outages(event, view), event, view)
     previous = before.ops.service if before.ops else None
     slow_us = event.service.slow_us - (previous.slow_us if previous else 0)
-    if slow_us <= 0 or not view.impact.meter.baseline.is_fast:
+    if slow_us <= 0 or not (view.impact.meter.baseline.is_fast or view.zones):
         return story
     began_us, ended_us = _locate_newest(event.service.slow_periods, event, view, slow_us)
     cause = _find_continued_cause(event.service.slow_periods, slow_us, story, began_us)
@@ -27,6 +28,26 @@ def on_operations(event: OpsCounted, before: ClusterView, view: ClusterView) -> 
     if not cause and not view.faults:  # a busy machine delays a response now and then
         return story
     return _add_effect(story, cause, Effect(EffectKind.RESPONSES_SLOW, began_us, duration_us=slow_us))
+
+
+def _follow_zones(story: Story, event: OpsCounted, view: ClusterView) -> Story:
+    """Report the zones whose clients a partition has cut off, while there is no outage of the whole cluster."""
+    for service in list_zone_services(view):
+        zone = service.zone
+        unserved = dict(story.unserved_causes)
+        if is_unserved(view, service):
+            if zone in unserved or story.outage_cause is not None:
+                continue
+            if cause := causes.explain_unserved_zone(view, zone):
+                began_us = machine_us(view, lab_us(view, event.at_us) - service.unserved_us)
+                story = _add_effect(story, cause, Effect(EffectKind.ZONE_UNSERVED, began_us, text=zone))
+                story = replace(story, unserved_causes=unserved | {zone: cause})
+        elif zone in unserved and event.rate and service.node:
+            cause = unserved.pop(zone)
+            repair = next((each.repair for each in story.obstacles if each.cause == cause), ALONE)
+            story = story.with_effect(repair or cause, Effect(EffectKind.ZONE_SERVED, event.at_us, text=zone))
+            story = replace(story, unserved_causes=unserved)
+    return story
 
 
 def _find_continued_cause(periods: Periods, new_us: Micros, story: Story, began_us: Micros) -> EntryId:

@@ -16,6 +16,7 @@ from cluster.text.event_phrases import format_election, format_predicate
 from cluster.text.phrases import format_count
 
 _NAMES_MAX = 4  # a longer list is harder to read than its count
+_NODES = re.compile(r"(?<= )n\d+(?:,n\d+)*\b")
 _NODE_LIST = re.compile(r"\bn\d+(?:,n\d+)+\b(?!\.)")  # not a port, as in n1.peer
 # `{s}` is the ending of a verb whose subject is `{nodes}`.
 _EFFECT_TEXTS = {
@@ -30,6 +31,8 @@ _EFFECT_TEXTS = {
     EffectKind.REQUESTS_BACK: "requests work again after {outages}",
     EffectKind.CLIENTS_STOPPED: "the clients stop after {outages}",
     EffectKind.RESPONSES_SLOW: "responses are slow for {duration}",
+    EffectKind.ZONE_UNSERVED: "clients in {text} get no service",
+    EffectKind.ZONE_SERVED: "clients in {text} are served again",
     EffectKind.SUSPECTED: "{nodes} suspect{s} {subjects}",
     EffectKind.MARKED_FAILED: "{nodes} mark{s} {subjects} failed",
     EffectKind.CLEARED: "{nodes} trust{s} {subjects} again",
@@ -42,10 +45,30 @@ _EFFECT_TEXTS = {
 
 
 def list_nodes(view: ClusterView, nodes: Collection[NodeId], names_max: int = _NAMES_MAX) -> str:
-    """Return `n2 n10`, or `7 nodes`."""
+    """Return `n2 n10`. A longer list becomes its zones, such as `us ap`, or else `7 nodes`."""
+    if len(nodes) > names_max > 0 and (zones := _name_whole_zones(view, nodes)):
+        return " ".join(zones)
     if len(nodes) > names_max:
         return format_count(len(nodes), "server" if view.servers else "node")
     return " ".join(map(view.name_of, sorted(nodes, key=lambda node: (len(node), node))))
+
+
+def name_zones(view: ClusterView, command: str) -> str:
+    """Return a stored command for display, with a zone's name for its nodes: `crash n3,n4` becomes `crash eu`."""
+    text = display_command(command)
+    if not view.zones:
+        return text
+    sides = [found[0].split(",") for found in _NODES.finditer(text)]
+    # A node that is alone in its zone keeps its name, unless the command separates whole zones.
+    has_only_zones = len(sides) > 1 and all(_name_whole_zones(view, side) for side in sides)
+    pattern = _NODES if has_only_zones else _NODE_LIST
+    return pattern.sub(lambda found: ",".join(_name_whole_zones(view, found[0].split(","))) or found[0], text)
+
+
+def _name_whole_zones(view: ClusterView, nodes: Collection[NodeId]) -> list[str]:
+    """Return the zones that consist of exactly these nodes, or nothing if there are no such zones."""
+    whole = [zone for zone in view.zones.zones if set(zone.nodes) <= set(nodes)]
+    return [zone.name for zone in whole] if sum(len(zone.nodes) for zone in whole) == len(nodes) else []
 
 
 def describe_delay(view: ClusterView, entry: Entry, at_us: Micros) -> str:
@@ -58,7 +81,12 @@ def describe_action(view: ClusterView, entry: Entry, names_max: int = _NAMES_MAX
     nodes = list_nodes(view, entry.nodes, names_max)
     match entry.kind:
         case ActionKind.START:
-            return f"start {list_nodes(view, entry.nodes, names_max=0)}"
+            zones = f" in {format_count(len(view.zones.names), 'zone')}" if view.zones else ""
+            return f"start {list_nodes(view, entry.nodes, names_max=0)}{zones}"
+        case ActionKind.SETTING:
+            return name_zones(view, entry.text)
+        case ActionKind.UNDO:
+            return f"undo {name_zones(view, entry.text)}"
         case ActionKind.RUMOUR:
             return f"rumor {quote_rumour(entry.text)} from {nodes}"
         case ActionKind.EXIT:
@@ -89,8 +117,8 @@ def omit_duration(command: str) -> str:
 
 def shorten_fault(view: ClusterView, text: str, names_max: int) -> str:
     """Return the fault's command, with `rest` for the last side of a partition and counts for long lists."""
-    command = display_command(text)
-    names_all_nodes = set(re.findall(r"n\d+", command)) == view.nodes.keys()
+    command = name_zones(view, text)
+    names_all_nodes = set(re.findall(r"n\d+", text)) == view.nodes.keys()
 
     def shorten(found: re.Match[str]) -> str:
         nodes = found[0].split(",")
@@ -154,6 +182,8 @@ def abbreviate_effect(view: ClusterView, effect: Effect) -> str:
         return f"{list_nodes(view, effect.subjects, names_max=2)} suspected"
     if effect.kind is EffectKind.QUORUM_LOST:
         return "no quorum"
+    if effect.kind is EffectKind.ZONE_UNSERVED:
+        return f"no service in {effect.text}"
     if not effect.duration_us:
         return ""
     duration = format_duration(effect.duration_us)

@@ -58,6 +58,8 @@ def _format_minutes(duration_s: float) -> str:
 
 def _list_labs() -> Iterator[MenuEntry]:
     yield MenuEntry("Explore", "live cluster", "Inject faults into five built-in nodes", UNTIMED, "live")
+    summary = "See what distance and a lost region cost"
+    yield MenuEntry("Explore", "three regions", summary, UNTIMED, "live --zones three-regions")
     yield MenuEntry("Explore", "debugger", "Step through an election, and ask why", UNTIMED, "debug 4 --calm")
 
 

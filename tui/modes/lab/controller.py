@@ -36,7 +36,7 @@ from tui.modes.lab.missed_shift import SHIFTED_KEYS, describe_key_result
 from tui.modes.lab.overview import list_rumours
 from tui.modes.lab.panes.detector.pair import selected_pair
 from tui.modes.lab.panes.detector.window import keep_episode_reports
-from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
+from tui.modes.lab.panes.fault_preview import build_partition_command, format_target, preview_command
 from tui.modes.lab.panes.fault_selection import find_fault_node, is_timeline_focused, list_faults, selected_fault_id
 from tui.modes.lab.panes.live import phi
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
@@ -52,6 +52,7 @@ from tui.modes.lab.reducer import (
     RumourSelected,
     describe_undo,
     drop_missing_nodes,
+    mark_next_zone,
 )
 from tui.modes.lab.state import CHART_SPANS_S, LabState, is_topology_maximized
 from tui.modes.lab.summary import describe_lab_stopped_by_quit, summarize_lab
@@ -113,6 +114,7 @@ class LabController(Controller):
         }
         self._display_actions: dict[str, Callable[[], None]] = {
             "mark": lambda: store.dispatch(NodeMarkToggled()),
+            "mark-zone": lambda: store.dispatch(r.StateChanged(mark_next_zone(self._state, store.view))),
             "filter": FilterLine(store).open,
             "inspect": self._open_inspector,
             "all-events": self._toggle_event_list,
@@ -193,7 +195,7 @@ class LabController(Controller):
         """Run a key action that changes the cluster: send its command, or open the prompt that builds the command."""
         ui = self._store.ui
         view = self._store.view
-        target_list = ",".join(target_nodes(view, ui))
+        target_list = format_target(view, ui)
         match action.name:
             case "create-partition":
                 self._preview_partition()
@@ -409,6 +411,8 @@ class LabController(Controller):
         return ui.with_mode_fields(
             LabState,
             has_had_fault=bool(view.faults or view.past_faults),
+            has_zones=bool(view.zones),
+            has_own_settings=bool(view.places.settings),
             unusable_actions=find_unusable_actions(view, ui),
             episode_reports=keep_episode_reports(view, ui.mode_state(LabState).episode_reports),
         )

@@ -9,6 +9,7 @@ BACK_PRIORITY = 3  # the first key after the essential ones
 # The footer's groups of keys. Each maps action names to priorities; a narrow footer keeps the lowest numbers.
 _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     {
+        "mark-zone": 6,
         "create-partition": 1,
         "isolate": 5,
         "pause": 2,
@@ -39,6 +40,16 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
 )
 # The keys that matter more on the Gossip screen.
 _GOSSIP_PRIORITIES = {"rumour": 1, "detector": 2, "tune": 3, "reenact": 3}
+# The keys that cut off a zone, and that move the leader there.
+_ZONE_PRIORITIES = {
+    "mark-zone": 1,
+    "isolate": 1,
+    "transfer": 1,
+    "create-partition": 4,
+    "pause": 4,
+    "crash": 3,
+    "rumour": 5,
+}
 _FAULTS_PRIORITIES = {"heal": 1, "rumour": 6, "menu": 4, "inspect": 3}
 _DETECTOR_FOOTER_GROUPS = (
     {"pause": 1, "crash": 2, "isolate": 6, "degrade": 2, "restart": 7},
@@ -57,6 +68,8 @@ def build_footer(ui: UiState) -> Footer:
     groups = _DETECTOR_FOOTER_GROUPS if ui.screen == "detector" else _FOOTER_GROUPS
     if ui.screen == "gossip":
         groups = tuple({name: _GOSSIP_PRIORITIES.get(name, rank) for name, rank in group.items()} for group in groups)
+    elif ui.screen == "live" and ui.mode_state(LabState).has_zones:
+        groups = tuple({name: _ZONE_PRIORITIES.get(name, rank) for name, rank in group.items()} for group in groups)
     footer = Footer(
         groups,
         hidden,

@@ -8,7 +8,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.queries.quorum import is_running, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.advice import advise
-from tui.modes.lab.panes.fault_preview import target_nodes
+from tui.modes.lab.panes.fault_preview import format_target, target_nodes, target_zone
 from tui.modes.lab.panes.fault_selection import is_timeline_focused, selected_fault_id
 from tui.modes.lab.state import LabState
 from tui.shell.action import Action
@@ -31,7 +31,7 @@ def command_of_key(action: Action, view: ClusterView, ui: UiState) -> str:
             return "resume"
         case "to-leader" if view.freeze_condition:
             return "resume"
-    return action.command.format(T=",".join(target_nodes(view, ui)))
+    return action.command.format(T=format_target(view, ui))
 
 
 def restart_targets(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
@@ -50,7 +50,8 @@ def find_unusable_actions(view: ClusterView, ui: UiState) -> frozenset[str]:
     state = ui.mode_state(LabState)
     targets = target_nodes(view, ui)
     are_targets_down = all(view.nodes[node].process == "down" for node in targets)
-    is_running_voter = len(targets) == 1 and targets[0] in voters_of(view) and is_running(view.nodes[targets[0]])
+    has_running_voter = any(node in voters_of(view) and is_running(view.nodes[node]) for node in targets)
+    can_lead = has_running_voter and (len(targets) == 1 or bool(target_zone(view, ui)))
     if is_timeline_focused(ui):
         can_heal = selected_fault_id(view, ui) in view.faults
     else:
@@ -63,7 +64,7 @@ def find_unusable_actions(view: ClusterView, ui: UiState) -> frozenset[str]:
         "restart": bool(restart_targets(view, ui)),
         "heal": can_heal,
         "undo": bool(state.undo_description),
-        "transfer": is_running_voter and not view.frozen,
+        "transfer": can_lead and not view.frozen,
         "rumour": any(map(is_running, view.nodes.values())) and not view.frozen,
         "slow-down": view.plan.pace > min(PACES.values()),
         "apply-advice": advise(view) is not None,

@@ -14,6 +14,8 @@ HELP_HEADING_BY_GROUP = {
 # The scopes of every lab screen. The keys in the scope "lab-and-timeline" need no selected node, so they are also
 # active in the debugger's timeline tab.
 LAB_SCREEN_SCOPES = SHELL_SCOPES | {"lab", "lab-and-timeline"}
+# A lab with zones has the keys of this scope too.
+ZONES_SCOPE = "zones"
 # The failure detector screen has additional keys for its chart.
 DETECTOR_SCREEN_SCOPES = LAB_SCREEN_SCOPES | {"detector"}
 
@@ -310,6 +312,16 @@ ACTIONS: tuple[Action, ...] = (
         label="Mark",
         description="Mark or unmark the selected node. Faults target the marked nodes (default: the selected node).",
         keywords="target several nodes",
+    ),
+    Action(
+        name="mark-zone",
+        scope=ZONES_SCOPE,
+        keys=("Z", "shift+z"),
+        key_label="Z",
+        group="target",
+        label="Zone",
+        description="Target the selected node's zone. Press again for the next zone, or esc for the node.",
+        keywords="select a region",
     ),
     Action(
         name="filter",

@@ -1,5 +1,6 @@
 """The first page of the help on each lab screen."""
 
+from tui.modes.lab.state import LabState
 from tui.shell.mode import MainKey
 from tui.state import UiState
 
@@ -38,6 +39,21 @@ FAULTS_SCREEN = (
 _WHY = MainKey("why-suspected", "Why? Explain the latest election or suspicion.")
 _SLOW_MOTION = MainKey("instant-replay", "Replay the latest event in slow motion.")
 _DETECTOR = MainKey("detector", "See who is suspected, why, and whether rightly.")
+_LIVE_WITH_ZONES = (
+    SELECT,
+    MainKey("mark-zone", "Target its whole zone. Press again for the next zone."),
+    MainKey("isolate", "Cut off the target. A zone takes its clients along."),
+    MainKey("crash", "Crash the target."),
+    MainKey("transfer", "Move the leader to the target, and watch the latencies."),
+    *REPAIRS,
+    _WHY,
+    MainKey("next-pane", "Show more: the node table, the φ matrix and metrics."),
+    MainKey("command", "Type any command, such as rtt or set … at. Tab completes it."),
+    MainKey("back", "Go back from a zone to the selected node."),
+    MainKey("menu", "Open the menu of drills, talks and real servers."),
+    QUIT,
+)
+
 _BY_SCREEN = {
     "live": (
         PARTITION,
@@ -105,4 +121,6 @@ def add_shared_keys(keys: tuple[MainKey, ...], ui: UiState) -> tuple[MainKey, ..
 
 
 def choose_main_keys(ui: UiState) -> tuple[MainKey, ...]:
+    if ui.screen == "live" and ui.mode_state(LabState).has_zones:
+        return add_shared_keys(_LIVE_WITH_ZONES, ui)
     return add_shared_keys(_BY_SCREEN[ui.screen], ui)

@@ -4,6 +4,7 @@ from pathlib import Path
 
 from tui.modes.lab import keys
 from tui.modes.lab.footer import build_footer
+from tui.modes.lab.state import LabState
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
@@ -65,7 +66,8 @@ class LabMode(Mode["LabController"]):
         return LabController(context)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
-        return keys.DETECTOR_SCREEN_SCOPES if ui.screen == "detector" else keys.LAB_SCREEN_SCOPES
+        scopes = keys.DETECTOR_SCREEN_SCOPES if ui.screen == "detector" else keys.LAB_SCREEN_SCOPES
+        return scopes | {keys.ZONES_SCOPE} if ui.mode_state(LabState).has_zones else scopes
 
     def footer(self, ui: UiState) -> Footer:
         return build_footer(ui)

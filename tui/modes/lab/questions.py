@@ -139,7 +139,7 @@ def list_writes(view: ClusterView) -> list[Question]:
     for entry in view.story.entries:
         if entry.kind in (ActionKind.COMMAND, ActionKind.FAILED_COMMAND):
             with suppress(UsageError):  # a failed command may not parse
-                if isinstance(put := parse(entry.text), Put):
+                if isinstance(put := parse(entry.text, view.dialect), Put):
                     text = f"the write of {put.key[:30]!r}"
                     writes.append(Question("", text, entry.at_us, lead_s=_WRITE_LEAD_S, write=(put.key, put.value)))
     return writes

@@ -6,9 +6,11 @@ node. If any nodes are *marked*, the fault keys target them instead.
 
 from msgspec.structs import replace
 
-from cluster.commands import BY_STORED_NAME, display_command
+from cluster.commands import BY_STORED_NAME
 from cluster.commands.model import Tune
 from cluster.core.types import sorted_by_number
+from cluster.telemetry.queries.zones import find_zone_named_by
+from cluster.telemetry.run_story.wording import name_zones
 from cluster.telemetry.view import ClusterView, FaultView
 from tui.modes.lab.state import GroupId, LabState
 from tui.shell.reducer import ModeChange
@@ -40,6 +42,21 @@ class NodeMarkToggled(ModeChange, frozen=True):
                 LabState, marked_nodes=tuple(node for node in state.marked_nodes if node != state.selected_node)
             )
         return ui.with_mode_fields(LabState, marked_nodes=(*state.marked_nodes, state.selected_node))
+
+
+def mark_next_zone(state: LabState, view: ClusterView) -> LabState:
+    """Mark the selected node's zone. If a zone is marked already, move the marks and the cursor to the next one."""
+    zones = [zone for zone in view.zones.zones if view.nodes.keys() & zone.nodes]
+    names = [zone.name for zone in zones]
+    if marked := find_zone_named_by(view, state.marked_nodes):
+        index = (names.index(marked) + 1) % len(names)
+    elif (own := view.zones.zone_of(state.selected_node)) in names:
+        index = names.index(own)
+    else:
+        return state
+    nodes = tuple(node for node in zones[index].nodes if node in view.nodes)
+    selected = state.selected_node if state.selected_node in nodes else nodes[0]
+    return replace(state, marked_nodes=nodes, selected_node=selected)
 
 
 class OptionCycled(ModeChange, frozen=True):
@@ -99,13 +116,17 @@ def describe_undo(view: ClusterView, client_name: str) -> StatusText:
     For a fault, the text also describes the effect of undoing it. The short form, for narrow terminals, omits that.
     """
     newest = newest_own_fault(view, client_name)
-    tuning = view.undoable_tuning(client_name)
-    if tuning is not None and (newest is None or tuning.at_us >= newest.fault.at_us):
-        return StatusText(Tune(tuning.changes).canonical())
+    changes = [(each.at_us, name_zones(view, each.text)) for each in view.undoable_places if each.by == client_name][
+        -1:
+    ]
+    if tuning := view.undoable_tuning(client_name):
+        changes.append((tuning.at_us, Tune(tuning.changes).canonical()))
+    if changes and (newest is None or max(changes)[0] >= newest.fault.at_us):
+        return StatusText(max(changes)[1])
     if newest is None:
         return StatusText()
     verb = BY_STORED_NAME.get(newest.fault.kind)
     undo_effect = verb.undo if verb is not None else ""
     state_note = "; in-memory state is lost" if verb is not None and verb.danger == "residue" else ""
-    text = display_command(newest.fault.text)
+    text = name_zones(view, newest.fault.text)
     return StatusText(text + (f" ({undo_effect}{state_note})" if undo_effect else ""), text)

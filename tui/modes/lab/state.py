@@ -62,6 +62,8 @@ class LabState(ModeState, frozen=True):
     episode_reports: EpisodeReports = EpisodeReports()
     pinned_pair: tuple[NodeId, NodeId] | None = None
     has_had_fault: bool = False
+    has_zones: bool = False
+    has_own_settings: bool = False
 
     @property
     def selection(self) -> NodeSelection:

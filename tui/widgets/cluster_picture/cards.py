@@ -124,8 +124,12 @@ def draw_border_tag(canvas: Canvas, scene: Scene, node: Node, box: Box, text_row
     """Fill the bottom border with the first tag for which the card has no row, or else with the rumor."""
     free_rows = max(0, len(text_rows) - 2 - len(node.notes))  # after the name and the role
     tags = node.tags[free_rows:]
-    if not tags or node.lacks_rumor or scene.is_rumor_new:
+    # Among tags about the quorum, a single card's old news of the rumor would seem to be about that too.
+    is_rumor_shown = not tags and not any(side.zones for side in scene.sides)
+    if is_rumor_shown or node.lacks_rumor or scene.is_rumor_new:
         _draw_rumor_tag(canvas, scene, node, box, has_link=has_link)
+        return
+    if not tags:
         return
     width = len(box.columns) - 2
     text = tags[0].fitted(width)

@@ -16,7 +16,7 @@ from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import duration, pad, width_of
 
 _DURATION_WIDTH = len("231 ms")
-_NAMES_WIDTH_MAX = len("c1 c2 c3 c4")
+_NAMES_WIDTH_MAX = len("18 clients")
 _BAR_WIDTH_MIN = 8  # a shorter bar could not be compared with the others
 
 
@@ -29,7 +29,7 @@ def draw_clients(groups: Sequence[ClientGroup], width: int, height: int) -> list
         captions = [f"median latency, worst {len(shown)} of {len(groups)} zones"]
     rule = render_rule((Span("CLIENTS", "heading"),), width, *((Span(caption, "dim"),) for caption in captions))
     zone_width = max(len(group.zone) for group in groups)
-    names_width = min(_NAMES_WIDTH_MAX, max(len(group.names.wordings[0]) for group in groups))
+    names_width = max(len(group.names.fitted(_NAMES_WIDTH_MAX)) for group in groups)
     scale_us = _round_up(max(group.write_us or 0 for group in groups))
     rows = [rule]
     for group in shown:

@@ -14,6 +14,7 @@ CARD_WIDTH_FULL = 14  # fits "n1  term 12" and "▲ candidate"
 CARD_HEIGHT_MIN = 5  # the borders, the name, the role and one note
 LARGE_NAME_HEIGHT = 3
 _CARD_WIDTH_MAX = 22  # no note is longer
+_CROWDED_CARD_WIDTH = 13  # lets a zone with one card have a third of 50 nodes in one row of chips, at 80 columns
 _STAGED_CARD_WIDTH_MAX = 36  # fills 200 columns with five nodes
 _GAP_MAX = 6  # cards that are further apart no longer look like a group
 _ZONE_GAP_MAX = 3  # as wide as a wall
@@ -154,7 +155,9 @@ def _place_sides(sides: Sequence[Side], carded: set[NodeId], room: range, widest
     width = len(room)
     chips = [tuple(node for node in side.nodes if node.id not in carded) for side in sides]
     # Chips make better use of spare columns than cards do.
-    candidates = range(CARD_WIDTH_FULL if any(chips) else widest, CARD_WIDTH_MIN, -1)
+    if any(chips):
+        widest = _CROWDED_CARD_WIDTH if any(side.zones for side in sides) else CARD_WIDTH_FULL
+    candidates = range(widest, CARD_WIDTH_MIN, -1)
     card_width = next((each for each in candidates if _spare_width(sides, carded, each, width) >= 0), CARD_WIDTH_MIN)
     spare = _spare_width(sides, carded, card_width, width)
     wall_width = 3 if spare >= 2 * (len(sides) - 1) else 1

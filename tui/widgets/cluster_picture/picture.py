@@ -19,6 +19,7 @@ from tui.widgets.drawing.spans import fit
 
 WALL_TEXT = "PARTITION"
 _HEIGHT_ABOVE_CLIENTS_MIN = CARD_HEIGHT_MIN + 3  # the two headings, and a lane of links
+_CHIPS_HEIGHT_MIN = 2  # their rule, and a row of glyphs
 _OPINIONS_TITLE = Label(("↑ SUSPECTED BY", "SUSPECTED BY", "SUSP. BY"), "heading")
 _CHIPS_TITLE = Label(("OTHER NODES", "OTHERS"), "heading")
 _CHIPS_CAPTION = Label(("◉ has the rumor  ○ lacks it  ? suspected", "◉ rumor  ? suspected", "? suspected"), "dim")
@@ -35,12 +36,22 @@ class Picture(NamedTuple):
 
 
 def draw_picture(scene: Scene, width: int, height: int, *, ascii: bool = False) -> Picture:
-    clients_height = min(1 + len(scene.clients), height - _HEIGHT_ABOVE_CLIENTS_MIN)
+    clients_height = _choose_clients_height(scene, width, height)
     clients: list[Row] = []
     if clients_height > 1:
         clients = fit(draw_clients(scene.clients, width, clients_height), width, clients_height, ascii=ascii)
     nodes = _draw_nodes(scene._replace(clients=()), width, height - len(clients), ascii=ascii)
     return Picture([*nodes.rows, *clients], nodes.boxes)
+
+
+def _choose_clients_height(scene: Scene, width: int, height: int) -> int:
+    """Return the rows for the rule and every zone's clients, as far as the nodes can spare them."""
+    wanted = 1 + len(scene.clients)
+    spare = height - _HEIGHT_ABOVE_CLIENTS_MIN
+    is_tight = bool(scene.clients) and spare - _CHIPS_HEIGHT_MIN < wanted
+    if is_tight and any(side.chips for side in lay_out(scene, width, height).sides):
+        spare -= _CHIPS_HEIGHT_MIN
+    return min(wanted, spare)
 
 
 def _draw_nodes(scene: Scene, width: int, height: int, *, ascii: bool) -> Picture:

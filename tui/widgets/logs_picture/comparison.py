@@ -80,7 +80,7 @@ def _compare_with_committed(node: NodeLog, log: Log, committer: NodeLog, committ
     if diverges_at:
         fate = Fate.CONFLICT if diverges_at <= own_commit else Fate.OVERWRITTEN
         return standing._replace(diverges_at=diverges_at, fate=fate, rival=committer.name)
-    return standing if node.obstacle or behind > IN_FLIGHT_MAX else standing._replace(behind=0)
+    return standing if node.obstacle or behind > IN_FLIGHT_MAX + node.in_flight else standing._replace(behind=0)
 
 
 def _mark_later_leaders(standings: list[Standing]) -> list[Standing]:

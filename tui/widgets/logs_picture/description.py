@@ -47,6 +47,7 @@ class NodeLog(NamedTuple):
         commit: The node's own commit index, or 0 if it is unknown.
         obstacle: What keeps the node from receiving entries, such as "paused for 2 s".
         details: The values of the table beside the logs, by heading. All nodes have the same headings.
+        in_flight: The number of entries that are normally on their way to the node, because of its distance.
     """
 
     name: str
@@ -58,6 +59,7 @@ class NodeLog(NamedTuple):
     details: Mapping[str, str] = {}
     cursor: Cursor = Cursor()
     is_pre_candidate: bool = False
+    in_flight: int = 0
 
 
 class Side(NamedTuple):

@@ -3,6 +3,8 @@ from collections.abc import Coroutine
 import pytest
 from msgspec.structs import replace
 
+from cluster.commands.places import Places
+from cluster.commands.zone_options import parse_zones
 from cluster.telemetry import events as e
 from cluster.telemetry.view import ClusterView
 from tests.tui.builders import MODES, build_context, ui_state
@@ -191,7 +193,8 @@ OWN_ACTIONS = [action for action in MODES.actions if isinstance(MODES.action_own
 )
 def test_every_action_has_a_handler(action: Action) -> None:
     recording = action.role == "replay"
-    bench = Bench(session=FakePlayback([lab(5, 5), *up(5)]), mode="REPLAY" if recording else "LIVE", paused=True)
+    zoned = replace(healthy(), places=Places(parse_zones("three-regions")))  # so that `mark-zone` has a zone to mark
+    bench = Bench(zoned, session=FakePlayback([lab(5, 5), *up(5)]), mode="REPLAY" if recording else "LIVE", paused=True)
     bench.store.dispatch(StateChanged(LabState(observer_node="n2")))  # so that `auto-pair` has a selection to clear
     view, ui = bench.store.view, bench.store.ui
     bench.keyboard.run_action(action.name)

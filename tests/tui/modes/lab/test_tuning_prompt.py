@@ -98,9 +98,9 @@ def test_newer_fault_replaces_the_narration_of_a_tuning() -> None:
 
 def test_rumour_keeps_the_settings_with_which_it_started() -> None:
     view = spread(view_of([tuned(100, fanout=1, interval_us=500 * MS)]), {1: [("n1", "n3")]})
-    before = expect_delays(view, view.rumours[-1].began_us)
+    before = expect_delays(view, view.rumours[-1].began_us, "n1")
     view = fold_all(view, [tuned(5000, fanout=5)])
-    assert expect_delays(view, view.rumours[-1].began_us) == before != expect_delays(view, view.now_us)
+    assert expect_delays(view, view.rumours[-1].began_us, "n1") == before != expect_delays(view, view.now_us, "n1")
 
 
 def test_following_a_suspicion_does_not_move_the_fault_target() -> None:

@@ -7,6 +7,7 @@ from cluster.commands.roster import Pair
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import LinkFault
 from cluster.telemetry.events import NodeState, PeerProgress
+from cluster.telemetry.queries.zones import count_in_flight
 from cluster.telemetry.reducers.overload import disk_wait_us
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import time_in_process_state_us
@@ -90,4 +91,5 @@ def explain_follower_lag(view: ClusterView, links: dict[Pair, LinkFault], leader
     if peer.state == "probe":
         return "probing for the last matching log entry"
     behind = leader.commit - peer.match_index
-    return f"catching up: {behind} committed entries behind" if behind > IN_FLIGHT_ENTRIES_MAX else ""
+    in_flight = IN_FLIGHT_ENTRIES_MAX + count_in_flight(view, leader.node, peer.node)
+    return f"catching up: {behind} committed entries behind" if behind > in_flight else ""

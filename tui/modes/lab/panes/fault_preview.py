@@ -7,16 +7,17 @@ from collections.abc import Sequence
 
 from cluster.commands import Command, Roster, parse, resolve
 from cluster.commands.dialect import LAB, Dialect
-from cluster.commands.model import Isolate, Partition, ShapedPartition, Throttle
+from cluster.commands.model import Isolate, Partition, SetRoundTrip, ShapedPartition, Throttle, Transfer
 from cluster.commands.roster import Pair
 from cluster.commands.targets import is_client_or_port
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.faults.plan import FaultPlan, LinkFault, partition_sides
+from cluster.telemetry.queries.zones import find_zone_named_by
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import SIDE_LETTERS
 from tui.modes.lab.state import LabState
 from tui.state import PreviewLine, UiState, hints
-from tui.widgets.drawing.spans import join_names
+from tui.widgets.drawing.spans import duration, join_names
 
 NODE_NAMES_MAX = 12
 # The height of the preview. If a partition has more sides than this, several sides share the last row.
@@ -27,6 +28,16 @@ def target_nodes(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
     """Return the nodes that the user has marked, in numeric order, or the selected node if none is marked."""
     targets = ui.mode_state(LabState).selection.targets
     return tuple(sorted_by_number(node for node in targets if node in view.nodes))
+
+
+def target_zone(view: ClusterView, ui: UiState) -> str:
+    """Return the zone whose nodes are the marked ones, or ""."""
+    return find_zone_named_by(view, ui.mode_state(LabState).marked_nodes)
+
+
+def format_target(view: ClusterView, ui: UiState) -> str:
+    """Return the target as a command names it: `n1,n3` or `eu`."""
+    return target_zone(view, ui) or ",".join(target_nodes(view, ui))
 
 
 def build_partition_command(ui: UiState, roster: Roster) -> str:
@@ -40,7 +51,7 @@ def build_partition_command(ui: UiState, roster: Roster) -> str:
         side = tuple(sorted_by_number(state.marked_nodes))
     else:
         side = tuple(sorted_by_number(resolve(("minority",), roster))) or roster.nodes[:1]
-    return f"partition {','.join(side)} | rest"
+    return f"partition {','.join(roster.zones.abbreviate(side))} | rest"
 
 
 def preview_command(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[PreviewLine, ...]:
@@ -48,10 +59,13 @@ def preview_command(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[
 
     For a partition, list each resulting side and whether it has a quorum. If the target is random (`any`), list the
     candidate nodes instead. For a throttle, show the rate in bytes, because `64kb/s` could mean bits or bytes.
+    For a new leader or round trip in a lab with zones, show what a write will cost.
     """
     command = parse(text, dialect)
     if isinstance(command, Throttle):
         return hints(f"limits each link to {command.bytes_per_s:,} bytes per second")
+    if roster.zones and isinstance(command, Transfer | SetRoundTrip):
+        return _preview_writes(command.resolved(roster), roster)
     if not isinstance(command, Partition | ShapedPartition | Isolate):
         return ()
     if command.has_random_target:
@@ -70,6 +84,19 @@ def preview_command(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[
         _describe_side(letter, side, roster, is_brief=len(sides) > PREVIEW_ROWS)
         for letter, side in zip(SIDE_LETTERS, sides, strict=False)
     )
+
+
+def _preview_writes(command: Transfer | SetRoundTrip, roster: Roster) -> tuple[PreviewLine, ...]:
+    zones = roster.zones
+    leader = roster.leader
+    if isinstance(command, SetRoundTrip):
+        zones = zones.with_round_trip(command.round_trip)
+    else:
+        leader = command.targets[0]
+    if not leader:
+        return ()
+    costs = [f"{zone} {duration(zones.predict_write_us(zone, leader, roster.voters))}" for zone in zones.client_zones]
+    return hints(f"a write without faults, with leader {leader}: {', '.join(costs)}")
 
 
 def _describe_links(links: Sequence[Pair]) -> str:
@@ -107,11 +134,16 @@ def _describe_side(letter: str, side: Sequence[NodeId], roster: Roster, *, is_br
     """Describe one side of a partition: its nodes, and whether it has a quorum. `is_brief` omits what happens next."""
     voters = [node for node in side if node in roster.voters and node in roster.running]
     names = _format_side_names(side, roster)
+    zones = [zone.name for zone in roster.zones.zones if set(zone.nodes) <= set(side)]
+    if set(roster.zones.abbreviate(side)) == set(zones) and not is_brief:
+        names = f"{','.join(zones)}: {names}" if len(side) <= NODE_NAMES_MAX // 2 else ",".join(zones)
     count = f"{len(voters)} of {len(roster.voters)} voters"
     if is_brief:
         outcome = f"{count}: {'no quorum' if len(voters) < roster.quorum else 'quorum'}"
     elif len(voters) < roster.quorum:
         outcome = f"{count}: no quorum, cannot commit"
+        if set(zones) & set(roster.zones.client_zones):
+            outcome = f"{count}: no quorum, so its clients get no service"
     elif roster.leader in side:
         outcome = f"{count}: quorum, keeps its leader"
     else:

@@ -7,7 +7,6 @@ Invariants:
 
 import re
 
-from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import NodeState, PeerStatus
 from cluster.telemetry.queries.own_clock import mark_own_clock
@@ -19,8 +18,10 @@ from cluster.telemetry.queries.quorum import (
     reachable_voters,
     voters_of,
 )
+from cluster.telemetry.queries.zones import list_round_trips_us
 from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.reducers.log_lines import LogLine, display_tag
+from cluster.telemetry.run_story.wording import name_zones
 from cluster.telemetry.view import ClusterView, NodeView
 from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem
@@ -110,7 +111,7 @@ def _render_field(label: str, value: Span, width: int) -> list[Row]:
 
 def _render_detail_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     """Return the labelled rows that describe a node's process, role, log, timer, disk, clock and traffic."""
-    lines = _render_process_rows(view, node, width)
+    lines = _render_process_rows(view, node, width) + _render_place_rows(view, node.node, width)
     state = node.state
     if state is None:
         return lines + _render_labelled_rows("role", "no report since the process started", width, "dim")
@@ -150,6 +151,18 @@ def _render_process_rows(view: ClusterView, node: NodeView, width: int) -> list[
         quorum = quorum_size(view)
         text = f"{join_names(reached, 9)}: {len(reached)} of {len(voters_of(view))} voters, {quorum} needed"
         lines += _render_labelled_rows("reaches", text, width, "" if len(reached) >= quorum else "bad")
+    return lines
+
+
+def _render_place_rows(view: ClusterView, node: NodeId, width: int) -> list[Row]:
+    lines: list[Row] = []
+    zones = view.zones
+    if zone := zones.zone_of(node):
+        trips = [f"{duration(zones.round_trip_us(zone, other))} to {other}" for other in zones.names if other != zone]
+        lines += _render_labelled_rows("zone", f"{zone}; round trips of {join_names(trips)}", width)
+    if settings := view.places.settings_of(node):
+        text = ", ".join(each.describe() for each in settings)
+        lines += _render_labelled_rows("settings", f"{text} (its own)", width, "accent")
     return lines
 
 
@@ -234,7 +247,7 @@ def _render_fault_rows(view: ClusterView, node: NodeView, width: int) -> list[Ro
                 f"{duration(fault_remaining_us(view, active.fault))} left" if active.fault.until_us else "until healed"
             )
             lines += _render_labelled_rows(
-                f"fault #{number}", f"{display_command(active.fault.text)}, {left}", width, "warn"
+                f"fault #{number}", f"{name_zones(view, active.fault.text)}, {left}", width, "warn"
             )
     return lines
 
@@ -245,7 +258,7 @@ def _render_fault_rows(view: ClusterView, node: NodeView, width: int) -> list[Ro
 def _render_peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
     """Return the peer table: φ in both directions, time until suspicion, round-trip time and dropped messages."""
     own_beliefs = {belief.node: belief for belief in node.state.peer_statuses} if node.state is not None else {}
-    rtt = dict(node.state.rtt) if node.state is not None else {}
+    rtt = list_round_trips_us(view, node.state) if node.state is not None else {}
     dropped = dict(node.state.dropped) if node.state is not None else {}
     states = display_states(view)
     inspected = node.node

@@ -6,7 +6,6 @@ that a command had its intended effect. They take the leader and the quorum from
 
 from collections.abc import Callable, Container, Hashable, Sequence
 
-from cluster.commands import display_command
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.tuning import Tuning
 from cluster.commands.verbs import FAULT_DISPLAYS
@@ -15,6 +14,7 @@ from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.violation_text import describe_check
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.queries.node_settings import find_impatient_voter, find_policy, is_majority_too_far
 from cluster.telemetry.queries.quorum import (
     NO_LEADER,
     NO_QUORUM,
@@ -31,9 +31,10 @@ from cluster.telemetry.queries.quorum import (
     voters_of,
 )
 from cluster.telemetry.queries.roster import current_members
-from cluster.telemetry.queries.zones import find_commit_path, list_lost_zones
+from cluster.telemetry.queries.zones import count_in_flight, find_commit_path, list_lost_zones
 from cluster.telemetry.reducers import overload
 from cluster.telemetry.reducers.freeze import lab_us
+from cluster.telemetry.run_story.wording import name_zones
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.key_commands import is_workload_stopped
@@ -254,7 +255,7 @@ def _narrate_leader_cut_off(view: ClusterView) -> Span | None:
     problem = "gets no response from a majority" if reachable.is_majority else f"reaches only {reachable} voters"
     outlook = (
         "Without check-quorum, it does not step down."
-        if view.lab and "check_quorum" in view.lab.injected_bugs
+        if not find_policy(view, leader.node).raft.check_quorum
         else "It steps down after one election timeout without a quorum."
     )
     return Span(f"Leader {leader.node} (term {leader.term}) {problem} and cannot commit. {outlook}", "warn")
@@ -277,6 +278,8 @@ def _narrate_leaderless(view: ClusterView) -> Span | None:
             "Without its heartbeats, the followers start an election.",
             "warn",
         )
+    if view.leader_terms and (problem := _describe_short_timeout(view, view.leader_terms[-1].node)):
+        return Span(f"No leader. {problem}", "warn")
     return Span("No leader. The first voter whose election timeout expires starts an election.", "warn")
 
 
@@ -448,7 +451,7 @@ def _narrate_active_fault(view: ClusterView) -> Span | None:
     if not view.faults:
         return None
     return Span(
-        f"Active fault: {display_command(view.faults[max(view.faults)].fault.text)}. "
+        f"Active fault: {name_zones(view, view.faults[max(view.faults)].fault.text)}. "
         f"{_describe_newest_fault_effect(view)}",
         "warn",
     )
@@ -459,6 +462,27 @@ def _describe_newest_fault_effect(view: ClusterView) -> str:
     effect = display.narration if display and display.narration else "the fault stays active until healed"
     more = f" {len(view.faults)} faults are active." if len(view.faults) > 1 else ""
     return f"{effect[:1].upper()}{effect[1:]}.{more}"
+
+
+def _narrate_short_timeout(view: ClusterView) -> Span | None:
+    leader = _require_leader(view).node
+    problem = _describe_short_timeout(view, leader)
+    return Span(f"{leader} leads. {problem}", "warn") if problem else None
+
+
+def _describe_short_timeout(view: ClusterView, leader: NodeId) -> str:
+    raft = find_policy(view, leader).raft
+    heartbeat = duration(raft.heartbeat_us)
+    if voter := find_impatient_voter(view, leader):
+        timeout = duration(find_policy(view, voter).raft.election_min_us)
+        return f"The election timeout of {voter} ({timeout}) can expire between heartbeats of {leader} ({heartbeat})."
+    if is_majority_too_far(view, leader):
+        wait = duration(raft.heartbeat_us + view.zones.predict_commit_us(leader, voters_of(view)))
+        return (
+            f"The election timeout of {leader} ({duration(raft.election_min_us)}) is too short: "
+            f"it can wait {wait} to hear from a majority. Elections may repeat."
+        )
+    return ""
 
 
 def narrate_unstable_leadership(view: ClusterView) -> Span | None:
@@ -484,7 +508,7 @@ def _narrate_catching_up(view: ClusterView) -> Span | None:
     worst, lag = _find_slowest_voter(view)
     # Reports can be a second old, so ignore a lag of less than one second of writes.
     commits_per_s = view.series[-1].commit_per_s if view.series else 0.0
-    if lag < max(CATCHING_UP_LAG_MIN, commits_per_s):
+    if lag < max(CATCHING_UP_LAG_MIN, commits_per_s) + count_in_flight(view, leader.node, worst):
         return None
     return Span(
         f"No active faults. {worst} is catching up: {lag:,} entries behind leader {leader.node} (term {leader.term}).",
@@ -539,6 +563,7 @@ RULES: tuple[Rule, ...] = (
     _narrate_pause_advice,
     _narrate_nodes_down,
     _narrate_active_fault,
+    _narrate_short_timeout,
     narrate_unstable_leadership,
     _narrate_catching_up,
     _narrate_clients_stopped,

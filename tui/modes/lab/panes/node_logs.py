@@ -9,6 +9,7 @@ from cluster.telemetry.events import NodeState
 from cluster.telemetry.queries.memoize import memoize_last
 from cluster.telemetry.queries.quorum import current_leader, is_running
 from cluster.telemetry.queries.roster import current_members
+from cluster.telemetry.queries.zones import count_in_flight
 from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.reducers.log_entries import names_by_index
 from cluster.telemetry.view import ClusterView, NodeView
@@ -57,6 +58,7 @@ def describe_logs(view: ClusterView) -> dict[NodeId, NodeLog]:
             replaced=_describe_replaced(view, node, logs.get(node.node)),
             details=_list_details(view, node.state) if view.has_user_nodes and node.state else {},
             is_pre_candidate=node.state is not None and node.state.role == "precandidate",
+            in_flight=count_in_flight(view, source.node, node.node) if source else 0,
         )
         for node in nodes
     }

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.key_commands import is_workload_stopped
-from tui.modes.lab.panes.fault_preview import target_nodes
+from tui.modes.lab.panes.fault_preview import target_nodes, target_zone
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.modes.lab.state import LabState
 from tui.shell.painting.footer import LAST_COMMAND_LABEL
@@ -25,6 +25,13 @@ _GETTING_STARTED: Row = (
     Span(" then ", "text"),
     Span("enter", "key"),
     Span(" partitions the network. ", "text"),
+)
+_GETTING_STARTED_WITH_ZONES: Row = (
+    Span(f"{_GAP}New here? ", "accent"),
+    Span("Z", "key"),
+    Span(" then ", "text"),
+    Span("i", "key"),
+    Span(" cuts off a zone. ", "text"),
 )
 _HELP_HINT: Row = (Span("?", "key"), Span(" shows the keys.", "text"))
 
@@ -59,6 +66,8 @@ def render_target(view: ClusterView, ui: UiState) -> Row:
     if ui.observer:
         return ()
     names = abbreviate_names([view.name_of(node) for node in target_nodes(view, ui)])
+    if zone := target_zone(view, ui):
+        return (Span(" target ", "dim"), Span(zone, "cursor"), Span(f" ({names})", "dim"))
     row: Row = (Span(" target ", "dim"), Span(names or "–", "cursor" if names else "text"))
     marked = ui.mode_state(LabState).marked_nodes
     return (*row, Span(f" ({len(marked)} marked)", "dim")) if marked else row
@@ -76,7 +85,8 @@ def abbreviate_names(names: Sequence[str]) -> str:
 
 def _render_activity(view: ClusterView, ui: UiState, width: int) -> Row:
     if _needs_getting_started_hint(view, ui):
-        hints = ((*_GETTING_STARTED, *_HELP_HINT), _GETTING_STARTED)
+        first = _GETTING_STARTED_WITH_ZONES if view.zones else _GETTING_STARTED
+        hints = ((*first, *_HELP_HINT), first)
         return next((hint for hint in hints if width_of(hint) <= width), ())
     if ui.pending:
         wordings = (name_servers(view, "; ".join(ui.pending)), count(len(ui.pending), "command"))

@@ -61,6 +61,8 @@ _LOOKS = {
     EffectKind.REQUESTS_STALLED: ("✗", "bad", _MAJOR),
     EffectKind.REQUESTS_BACK: ("✓", "good", _MAJOR),
     EffectKind.CLIENTS_STOPPED: ("✗", "bad", _MAJOR),
+    EffectKind.ZONE_UNSERVED: ("✗", "bad", _MAJOR),
+    EffectKind.ZONE_SERVED: ("✓", "good", _MAJOR),
     EffectKind.RESPONSES_SLOW: ("!", "warn", _USEFUL),
     EffectKind.WARNED: ("!", "warn", _USEFUL),
     EffectKind.STEPPED_DOWN: ("▾", "", _USEFUL),
@@ -108,7 +110,7 @@ class _Block(NamedTuple):
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the most relevant actions that match the filter, oldest first."""
     cache = _get_cache(view.story.entries)
-    key = (view.lab, tuple(view.faults), ui.filter, ui.ascii, width, height)
+    key = (view.lab, view.zones, tuple(view.faults), ui.filter, ui.ascii, width, height)
     if not cache or cache[0][0] != key:
         blocks = list(_filter_blocks(_build_blocks(view), ui.filter.lower().split()))
         empty: Row = (Span(f" no events match {ui.shown_filter!r}" if ui.filter else " no events yet", "dim"),)

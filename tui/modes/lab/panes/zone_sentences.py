@@ -31,6 +31,8 @@ def _name_quorum(view: ClusterView, path: CommitPath) -> str:
     parts = list(followers)
     if len(followers) > _NAMES_MAX:
         parts = [f"{count(len(followers), 'node')} in {join_words(list_zones_of(view, followers))}"]
+    elif not path.tied and len(zones := list_zones_of(view, followers)) == 1:
+        return f"{join_words(followers)} in {zones[0]}"
     if path.tied:
         number = "one node" if path.tied_count == 1 else count(path.tied_count, "node")
         parts.append(f"{number} in {join_words(list_zones_of(view, path.tied), 'or')}")

@@ -15,6 +15,7 @@ from cluster.core.detect.phi import cassandra, silence_limit_us
 from cluster.core.detect.window import MAX_INTERVAL_FACTOR
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.queries.node_settings import has_own_detector_settings
 from cluster.telemetry.queries.outages import Outage, process_outages
 from cluster.telemetry.reducers.freeze import lab_us
 from cluster.telemetry.reducers.heartbeat_reports import latest_sample
@@ -72,6 +73,8 @@ def advise(view: ClusterView) -> Advice | None:
     tuning = view.tuning
     if tuning is None or node not in view.nodes or len(view.nodes) < 2:
         return None
+    if has_own_detector_settings(view):
+        return None  # `tune` does not override them
     pause = process_outages(view, node)[-1]
     if pause.kind != "paused" or not pause.ended_us:
         return None

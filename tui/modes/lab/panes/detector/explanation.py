@@ -112,6 +112,8 @@ def explain_uncounted_time(view: ClusterView, reading: Reading) -> str:
         reason = "it was paused itself"
     elif lab_us(view, view.tunings[-1].since_us) > start_us:
         reason = "the gossip interval has changed"
+    elif view.story.places_changed_us and lab_us(view, view.story.places_changed_us) > start_us:
+        reason = "the settings have changed"
     else:
         reason = "the host stalled it"
     verb = "did" if reading.ended_us else "does"

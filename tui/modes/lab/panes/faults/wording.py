@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from cluster.core.types import MS
 from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.impact.builder import PARTNERS_MAX, is_schedule
-from cluster.telemetry.impact.model import SLOWNESS_DISCOUNT, Harm, Source, Tally
+from cluster.telemetry.impact.model import SLOWNESS_DISCOUNT, ZONE_DISCOUNT, Harm, Source, Tally
 from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.run_story.causes import AFTERMATH_US
 from cluster.telemetry.run_story.model import ActionKind, EffectKind, Entry, has_effect
@@ -70,6 +70,11 @@ def is_too_new(view: ClusterView, fault: Fault) -> bool:
 
 def summarize_harm(harm: Harm) -> Label:
     """Name the largest part of the harm."""
+    # The requests of an unserved zone fail, and the clients that remain may wait longer, but both matter less.
+    if harm.zone_cost_us > max(harm.outage_us, harm.delay_cost_us):
+        zone = max(harm.unserved_us, key=harm.unserved_us.__getitem__)
+        time = duration(harm.unserved_us[zone])
+        return Label((f"{zone} unserved for {time}", f"{zone} unserved", f"{time} unserved"), "bad")
     if harm.outage_us >= max(harm.failing_us, harm.delay_cost_us):
         return Label((f"{duration(harm.outage_us)} outage",), "bad")
     if harm.failing_us >= harm.delay_cost_us:
@@ -93,8 +98,12 @@ def describe_harm(view: ClusterView, harm: Harm) -> str:
         if meter.reading.source is Source.COMMITS:
             outage = f"nothing was committed for a total of {duration(harm.outage_us)} (sampled twice a second)"
         parts.append((harm.outage_us, outage))
+    for zone, unserved_us in harm.unserved_us.items():
+        parts.append((unserved_us // ZONE_DISCOUNT, f"no request from {zone} succeeded for {duration(unserved_us)}"))
     if harm.failed:
-        parts.append((harm.failing_us, f"{count(harm.failed, 'request')} failed"))
+        # Most of them failed in a zone without service, if there was one, so that zone comes first.
+        cost_us = 0 if harm.unserved_us else harm.failing_us
+        parts.append((cost_us, f"{count(harm.failed, 'request')} failed"))
     median = f" (median up to {duration(harm.latency_us)})" if harm.latency_us else ""
     if _is_mostly_mild(harm):
         parts.append((harm.delay_cost_us, f"responses were slower than usual for {duration(harm.slower_us)}{median}"))

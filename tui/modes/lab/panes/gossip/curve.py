@@ -48,7 +48,9 @@ def render_curve(view: ClusterView, reach: Reach, width: int, height: int) -> li
     if view.lab is None or height < 4 or width < _AXIS_WIDTH + _END_WIDTH + 2 * _LATER_BURST_WIDTH:
         return [()] * height
     changes = tuple(_count_holders(view, reach))
-    return _draw(changes, expect_delays(view, reach.began_us), reach.is_withdrawn, width, height)
+    return _draw(
+        changes, expect_delays(view, reach.began_us, reach.deliveries[0].node), reach.is_withdrawn, width, height
+    )
 
 
 def _count_holders(view: ClusterView, reach: Reach) -> Iterator[tuple[Micros, int]]:

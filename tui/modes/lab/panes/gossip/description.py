@@ -9,6 +9,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.overview import select_rumour
 from tui.modes.lab.panes import hints, narrator
 from tui.modes.lab.panes.gossip.epidemic import expect_delays
+from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, join_names
 
@@ -29,7 +30,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     rumour = select_rumour(view, ui)
     steps: tuple[hints.Step, ...] = (hints.START_RUMOUR,)
     if rumour is None:
-        text, style = _predict(view), ""
+        text, style = _predict(view, ui.mode_state(LabState).selected_node), ""
     else:
         reach = measure_reach(view, rumour)
         text, style = describe_reach(view, reach)
@@ -77,6 +78,6 @@ def _name(nodes: list[NodeId]) -> str:
     return join_names(sorted_by_number(nodes)) if len(nodes) <= _NAMES_MAX else str(len(nodes))
 
 
-def _predict(view: ClusterView) -> str:
-    delay = duration(expect_delays(view, view.latest_event_us)[-1])
+def _predict(view: ClusterView, origin: NodeId) -> str:
+    delay = duration(expect_delays(view, view.latest_event_us, origin)[-1])
     return f"Without faults, a rumor should reach {count(len(view.nodes), 'node')} in about {delay}."

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 from cluster.core.types import NodeId
+from cluster.telemetry.queries.node_settings import find_policy
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned, side_letter, sorted_by_side
 from tui.modes.lab.panes.gossip.columns import (
@@ -168,10 +169,12 @@ def _render_footer(
 def _describe_largest_lag(view: ClusterView, table: LagTable, width: int) -> Span:
     """Return a sentence about the largest lag, and its style."""
     worst, observer, subject = find_largest_lag(table)
-    if worst < WARN_HEARTBEATS:
-        long_text = "All nodes are up to date, apart from reporting delay."
+    interval = find_policy(view, subject).gossip.interval_us
+    # A heartbeat may need a whole gossip exchange, which has three messages, to arrive.
+    on_the_way = 3 * view.zones.one_way_us(subject, observer) // max(1, interval)
+    if worst < WARN_HEARTBEATS + on_the_way:
+        long_text = f"All nodes are up to date, apart from {'distance and ' if view.zones else ''}reporting delay."
         return Span(long_text if width >= len(long_text) else "All nodes are up to date.", "good")
-    interval = view.lab.gossip_interval_us if view.lab is not None else 0
     heartbeats_text = count(worst, "heartbeat")
     age = duration(worst * interval)
     forms = (

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.queries.memoize import memoize_last_per_node
+from cluster.telemetry.queries.node_settings import find_policy
 from cluster.telemetry.queries.roster import STATE_AGE_MAX_US
 from cluster.telemetry.view import ClusterView
 
@@ -56,7 +57,7 @@ class LargestLag(NamedTuple):
 def compute_lag_table(view: ClusterView) -> LagTable:
     """Compute the lag of every pair of nodes. Omit the observers that have no current report."""
     newest = _find_newest_copies(view)
-    interval = max(1, view.lab.gossip_interval_us) if view.lab is not None else 1
+    intervals_us = {node: max(1, find_policy(view, node).gossip.interval_us) for node in newest}
     table: LagTable = {}
     for name, node in view.nodes.items():
         state = node.state
@@ -72,7 +73,7 @@ def compute_lag_table(view: ClusterView) -> LagTable:
             behind = heartbeat - observed.heartbeat
             # Heartbeats that were sent between the observer's report and the newest report do not count as lag.
             if behind and at_us > state.at_us:
-                behind = max(0, behind - min(at_us - state.at_us, REPORT_SKEW_MAX_US) // interval - 1)
+                behind = max(0, behind - min(at_us - state.at_us, REPORT_SKEW_MAX_US) // intervals_us[subject] - 1)
             row[subject] = OLD_KEYS if behind <= 1 and observed.version < version else behind
         table[name] = row
     return table

@@ -8,11 +8,11 @@ Invariants:
 import re
 from collections.abc import Callable, Iterable, Sequence
 
-from cluster.commands import display_command
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.violation_text import describe_check
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.reducers.freeze import lab_age_us
+from cluster.telemetry.run_story.wording import name_zones
 from cluster.telemetry.view import ClusterView, FaultView, Sample
 from cluster.text.phrases import shorten
 from tui.modes.lab.connectivity import fault_remaining_us
@@ -133,7 +133,7 @@ def _render_fault_row(view: ClusterView, fault: FaultView, width: int) -> Row:
     began = fault.fault
     left_us = fault_remaining_us(view, began)
     number = f" #{began.id:<2} "
-    text = display_command(began.text)
+    text = name_zones(view, began.text)
     time_text = f"{duration(left_us)} left" if began.until_us else f"for {duration(lab_age_us(view, began.at_us))}"
     if began.until_us and len(number + text + time_text) + 1 > width:
         time_text = duration(left_us)

@@ -6,13 +6,14 @@ Invariants:
 """
 
 from collections.abc import Sequence
-from statistics import median_low
+from statistics import median_high, median_low
 from typing import NamedTuple
 
 from cluster.commands.verbs import FAULT_DISPLAYS
-from cluster.core.types import NodeId, sorted_by_number
+from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.telemetry.queries.memoize import memoize_last, memoize_last_per_node
 from cluster.telemetry.queries.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, current_leader, quorum_statuses
+from cluster.telemetry.queries.zones import count_in_flight, list_round_trips_us
 from cluster.telemetry.reducers.overload import disk_wait_us
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
 from tui.modes.lab.connectivity import (
@@ -25,6 +26,7 @@ from tui.modes.lab.connectivity import (
 from tui.modes.lab.panes.suspicion import NO_EVIDENCE, current_reports, format_phi, reported_phi_tenths
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
+from tui.widgets.cluster_picture.scene import OWN_SETTINGS_MARK
 from tui.widgets.cursor import Cursor
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS, display_states, node_glyph, state_name
 from tui.widgets.drawing.spans import clip, duration, fit, width_of, window_around
@@ -42,6 +44,7 @@ COLUMNS = (
 QUORUM_STYLES = {QUORUM: "good", NO_WRITES: "bad", NO_LEADER: "warn", NO_QUORUM: "bad"}
 SIDE_STYLES = ("side.a", "side.b", "side.c", "side.d")
 LAG_ENTRIES_MAX = 8  # a healthy follower trails its leader by a few entries
+_RTT_WARNING_MS = 20  # beyond the distance; a busy machine rarely adds this much
 NAME_WIDTH = 7
 ROLE_LETTER_WIDTH = 4  # width of the role column when roles are shown as letters
 ROLE_NAME_WIDTH = 12  # its width when roles are spelled out, such as "follower"
@@ -63,7 +66,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not shown:
         return fit([[Span(" waiting for the first node …", "dim")]], width, height)
     spell_roles = width >= ROLE_NAMES_PANE_WIDTH_MIN and len(view.nodes) <= ROLE_NAMES_NODES_MAX
-    columns = _columns_that_fit(width, spell_roles=spell_roles)
+    columns = _columns_that_fit(view, width, spell_roles=spell_roles)
     heading = _render_heading(columns, ui, spell_roles=spell_roles)
     body = _render_node_rows(view, ui, shown, columns, width, spell_roles=spell_roles)
     focus = next((y for y, (node, _) in enumerate(body) if node == ui.mode_state(LabState).selected_node), 0)
@@ -96,14 +99,14 @@ def side_style(side: int) -> str:
 
 def _searchable_words(view: ClusterView, node: NodeId) -> tuple[str, ...]:
     node_view = view.nodes[node]
-    return (node_view.process, node_view.state.role if node_view.state else "")
+    return (node_view.process, node_view.state.role if node_view.state else "", view.zones.zone_of(node))
 
 
 def _commit_index(node: NodeView) -> int:
     return node.state.commit if node.state is not None else -1
 
 
-def _columns_that_fit(width: int, *, spell_roles: bool) -> list[tuple[str, int]]:
+def _columns_that_fit(view: ClusterView, width: int, *, spell_roles: bool) -> list[tuple[str, int]]:
     available = (
         width
         - NAME_WIDTH
@@ -113,12 +116,19 @@ def _columns_that_fit(width: int, *, spell_roles: bool) -> list[tuple[str, int]]
             else ROLE_LETTER_WIDTH + FAULT_WIDTH_BESIDE_LETTERS
         )
     )
+    columns = list(COLUMNS)
+    if view.zones:  # they matter more than the commit index, which a narrow pane then drops
+        zone_width = 1 + max(map(len, ("zone", *view.zones.names)))
+        columns = [
+            ("zone", zone_width, 0),
+            *((name, cells, 1 if name == "rtt" else rank) for name, cells, rank in COLUMNS),
+        ]
     kept: list[str] = []
-    for name, cells, _ in sorted(COLUMNS, key=lambda column: column[2]):
+    for name, cells, _ in sorted(columns, key=lambda column: column[2]):
         if cells <= available:
             kept.append(name)
             available -= cells
-    return [(name, cells) for name, cells, _ in COLUMNS if name in kept]
+    return [(name, cells) for name, cells, _ in columns if name in kept]
 
 
 def _render_heading(columns: Sequence[tuple[str, int]], ui: UiState, *, spell_roles: bool) -> list[Span]:
@@ -136,6 +146,7 @@ class _RowInputs(NamedTuple):
         commit_lag: The number of entries by which the node trails the highest commit index. It is None for the current
             leader, which would otherwise appear to lag whenever its report is older than a follower's.
         fault_column: The content of the fault column.
+        distance_us, in_flight: The parts of the round trip and of the lag that are due to distance.
     """
 
     display_state: str
@@ -147,6 +158,11 @@ class _RowInputs(NamedTuple):
     ascii: bool
     spell_roles: bool
     fault_column: tuple[Span, ...]
+    zone: str
+    has_own_settings: bool
+    rtt_us: Micros | None
+    distance_us: Micros
+    in_flight: int
 
 
 def _render_node_rows(
@@ -165,6 +181,7 @@ def _render_node_rows(
     leader = current_leader(view)
     threshold = 10 * (view.lab.threshold if view.lab else 8.0)
     faults = _faults_by_node(view)
+    leader_name = leader.node if leader is not None else ""
     body: list[tuple[NodeId, Row]] = []
     grouped = state.order == "side" and is_partitioned(view)
     side = -1
@@ -187,6 +204,11 @@ def _render_node_rows(
             ascii=ui.ascii,
             spell_roles=spell_roles,
             fault_column=note,
+            zone=view.zones.zone_of(name),
+            has_own_settings=bool(view.places.settings_of(name)),
+            rtt_us=_find_round_trip_us(view, node, leader_name),
+            distance_us=2 * view.zones.one_way_us(leader_name, name),
+            in_flight=count_in_flight(view, leader_name, name),
         )
         body.append((name, _render_node_row(node, inputs, tuple(columns), width)))
     return body
@@ -228,11 +250,12 @@ def _column_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
     values = {
         "φ": Span(format_phi(inputs.phi_tenths), phi_style),
         "side": Span(side_letter(node.side), side_style(node.side)),
+        "zone": Span(inputs.zone),
     }
     if state is None:
         return values | dict.fromkeys(("term", "commit", "lag", "rtt", "cpu"), Span("-", "faint"))
     if state.role == "observer":
-        return values | dict.fromkeys(("term", "commit", "lag"), Span("")) | _rtt_and_cpu_values(node)
+        return values | dict.fromkeys(("term", "commit", "lag"), Span("")) | _rtt_and_cpu_values(node, inputs)
     return (
         values
         | {
@@ -242,22 +265,34 @@ def _column_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
             if inputs.commit_lag is None
             else Span(
                 str(inputs.commit_lag),
-                "warn" if inputs.commit_lag > LAG_ENTRIES_MAX else "dim" if not inputs.commit_lag else "",
+                "warn"
+                if inputs.commit_lag > LAG_ENTRIES_MAX + inputs.in_flight
+                else "dim"
+                if not inputs.commit_lag
+                else "",
             ),
         }
-        | _rtt_and_cpu_values(node)
+        | _rtt_and_cpu_values(node, inputs)
     )
 
 
-def _rtt_and_cpu_values(node: NodeView) -> dict[str, Span]:
+def _find_round_trip_us(view: ClusterView, node: NodeView, leader: NodeId) -> Micros | None:
+    """Return the median of the node's round trips. With zones, they differ too much, so return that to the leader."""
+    if node.state is None:
+        return None
+    if view.zones:
+        return list_round_trips_us(view, node.state).get(leader)
+    return median_high(rtt_us for _, rtt_us in node.state.rtt) if node.state.rtt else None
+
+
+def _rtt_and_cpu_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
     assert node.state is not None
     if node.process == "down":
         return dict.fromkeys(("rtt", "cpu"), Span("-", "faint"))
-    times = sorted(rtt for _, rtt in node.state.rtt)
-    median = times[len(times) // 2] / 1000 if times else None
-    rtt = "-" if median is None else f"{median:.1f}ms" if median < 10 else f"{median:.0f}ms"
+    rtt_ms = None if inputs.rtt_us is None else inputs.rtt_us / MS
+    rtt = "-" if rtt_ms is None else f"{rtt_ms:.1f}ms" if rtt_ms < 10 else f"{rtt_ms:.0f}ms"
     return {
-        "rtt": Span(rtt, "dim" if median is None or median < 20 else "warn"),
+        "rtt": Span(rtt, "dim" if rtt_ms is None or rtt_ms < _RTT_WARNING_MS + inputs.distance_us / MS else "warn"),
         "cpu": Span(f"{node.cpu_percent:.0f}%", "dim"),
     }
 
@@ -275,9 +310,10 @@ def _render_node_row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[st
         if inputs.spell_roles
         else f"{glyph}{NODE_GLYPHS[inputs.display_state][2]}"
     )
+    label = node.node + OWN_SETTINGS_MARK if inputs.has_own_settings else node.node
     spans: list[Span] = [
         Span(pointer + mark, inputs.cursor.style_name("title")),
-        Span(f" {node.node:<4}", inputs.name_style),
+        Span(f" {label:<4}", inputs.name_style),
         Span(role.ljust(ROLE_NAME_WIDTH if inputs.spell_roles else ROLE_LETTER_WIDTH), inputs.display_state),
     ]
     for name, cells_wide in columns:

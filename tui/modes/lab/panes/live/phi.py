@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, PeerState
 from cluster.telemetry.queries.memoize import memoize_last_per_node
+from cluster.telemetry.queries.node_settings import find_policy, has_own_detector_settings
 from cluster.telemetry.view import ClusterView, NodeView, SuspicionCause
 from tui.modes.lab.connectivity import sorted_by_side
 from tui.modes.lab.panes.live.suspects import STYLE_BY_CAUSE, render_suspects
@@ -94,12 +95,12 @@ def phi_level(phi_tenths: int, threshold: float) -> int:
 
 def level_matrix(view: ClusterView, nodes: list[NodeId], subjects_per_cell: int = 1) -> list[tuple[int, ...]]:
     """Return a tuple of levels for each observer. Each value is the highest level of `subjects_per_cell` subjects."""
-    threshold = view.lab.threshold if view.lab else 8.0
     subjects = tuple(nodes)
     grid: list[tuple[int, ...]] = []
     for observer in nodes:
         node = view.nodes[observer]
         if node.process == "up" and node.state is not None:
+            threshold = find_policy(view, observer).detect.threshold
             grid.append(_levels_of_observer(node.state, subjects, threshold, subjects_per_cell))
         else:
             grid.append(
@@ -154,7 +155,7 @@ def _format_phi_values(
     view: ClusterView, ui: UiState, observer: NodeId, subjects: tuple[NodeId, ...], width: int
 ) -> list[Span]:
     """Return the observer's φ for each subject as text and style."""
-    threshold = view.lab.threshold if view.lab else 8.0
+    threshold = find_policy(view, observer).detect.threshold
     node = view.nodes[observer]
     values = (
         reported_phi_tenths(node.state, subjects)
@@ -304,6 +305,8 @@ def _render_legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool)
         (Span("  7", "key"), Span(" chart", "dim")),
         (Span("  "), Span(hatch, "nodata"), Span(" no data", "dim")),
     )
+    if has_own_detector_settings(view):
+        notes = ((Span(" settings differ by observer", "dim"),), *notes[2:])
     if view.servers:
         suspect, failed = MARK_BY_STATE.values() if numeric else [Span(shades[5], "phi.5"), Span(shades[9], "phi.9")]
         spans = [Span(" "), suspect, Span(" suspect ", "dim"), failed, Span(" failed", "dim")]

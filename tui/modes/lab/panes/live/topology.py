@@ -4,9 +4,9 @@ from collections.abc import Iterator
 
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.queries.node_settings import find_policy
+from cluster.telemetry.queries.node_settings import find_policy, has_own_detector_settings
 from cluster.telemetry.queries.quorum import QUORUM, cluster_status, current_leader, quorum_statuses, voters_of
-from cluster.telemetry.queries.zones import find_commit_path
+from cluster.telemetry.queries.zones import count_in_flight, find_commit_path
 from cluster.telemetry.reducers.partition_sides import dropped_between_sides
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
@@ -59,7 +59,7 @@ class LabSceneBuilder(SceneBuilder):
 
     def describe_detector(self) -> Label:
         threshold = f"{self._threshold:g}"
-        if any(each.setting in ("threshold", "decider") for each in self.view.places.settings):
+        if has_own_detector_settings(self.view):
             return Label(("each observer applies its own settings", "settings differ"), "dim")
         if self.view.lab and self.view.lab.detector == "timeout":
             return Label(("a fixed timeout decides",), "dim")
@@ -129,10 +129,9 @@ class LabSceneBuilder(SceneBuilder):
         if follower.disk_busy_us <= DISK_BUSY_US:  # it has stored what it knows, even if its responses are lost or late
             stored = max(stored, follower.commit)
         behind = leader.commit - stored
-        # At a high rate, the entries of one heartbeat interval and one round trip are normally in flight.
-        flight_us = find_policy(self.view, leader.node).raft.heartbeat_us
-        flight_us += 2 * self.view.zones.one_way_us(leader.node, follower.node)
-        in_flight = self._writes_per_s * flight_us / SECOND
+        # At a high rate, the entries of one heartbeat interval are normally in flight.
+        in_flight = self._writes_per_s * find_policy(self.view, leader.node).raft.heartbeat_us / SECOND
+        in_flight += count_in_flight(self.view, leader.node, follower.node)
         if behind > LAG_ENTRIES_MAX + in_flight:
             return Label((f"{behind} behind", f"-{behind}"), "warn")
         is_walled = self.view.nodes[follower.node].side != self.view.nodes[leader.node].side

@@ -21,7 +21,8 @@ from tui.widgets.drawing.spans import count, duration
 # The styles of the parts of a write. Each part also has its name, if that fits.
 TRIP_STYLE = "follower+inverse"
 COMMIT_STYLE = "leader+inverse"
-_OTHER_STYLE = "dim+inverse"
+OTHER_STYLE = "dim+inverse"
+_CLIENT_NAMES_MAX = 2  # more would take room from the bars
 _NAME_CUTS = (8, 5, 3)  # a long name is cut to these lengths before the distance beside it is dropped
 
 
@@ -90,10 +91,11 @@ def list_client_groups(view: ClusterView) -> Iterator[ClientGroup]:
     if view.ops is None:
         return
     services = {service.zone: service for service in list_zone_services(view)}
+    is_listed = all(len(service.clients) <= _CLIENT_NAMES_MAX for service in services.values())
     for zone in view.zones.client_zones:
         service = services.get(zone, ZoneService(zone, (), "", None, None, 0))
         names = " ".join(f"c{number}" for number in service.clients)
-        group = ClientGroup(zone, Label((names, count(len(service.clients), "client"))))
+        group = ClientGroup(zone, Label((names,) if is_listed else (count(len(service.clients), "client"),)))
         if problem := _label_problem(view, service):
             yield group._replace(problem=problem)
         else:
@@ -119,10 +121,10 @@ def _explain_no_service(view: ClusterView, zone: str) -> str:
     status = cluster_status(view)
     if status.status != QUORUM:
         return {NO_QUORUM: "no quorum", NO_LEADER: "no leader"}.get(status.status, status.reason)
-    return f"cut off from leader {status.leader}" if are_clients_cut_off(view, zone, status.leader) else ""
+    return f"cut off from leader {status.leader}" if _are_clients_cut_off(view, zone, status.leader) else ""
 
 
-def are_clients_cut_off(view: ClusterView, zone: str, leader: NodeId) -> bool:
+def _are_clients_cut_off(view: ClusterView, zone: str, leader: NodeId) -> bool:
     """Return whether a partition blocks every link between the zone and the leader, which its clients share."""
     cut = {frozenset((link.source, link.target)) for link in view.plan.links if link.cut}
     return all(frozenset((node, leader)) in cut for node in view.zones.nodes_in(zone) if node in view.nodes)
@@ -137,12 +139,12 @@ def _divide_write(view: ClusterView, service: ZoneService) -> tuple[LatencyPart,
     path = find_commit_path(view)
     # After a change, the median lags for a few requests, and the present times do not explain it.
     if path is None or path.leader != service.node or trip_us + path.commit_us > service.write_us:
-        return (LatencyPart(Label(style=_OTHER_STYLE), service.write_us),)
+        return (LatencyPart(Label(style=OTHER_STYLE), service.write_us),)
     other_us = service.write_us - trip_us - path.commit_us
     return (
         _build_part((f"round trip to {service.node}:", "round trip", "trip"), trip_us, TRIP_STYLE),
         _build_part(("commit",), path.commit_us, COMMIT_STYLE),
-        _build_part(("other",), other_us, _OTHER_STYLE),
+        _build_part(("other",), other_us, OTHER_STYLE),
     )
 
 

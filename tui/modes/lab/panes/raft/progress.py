@@ -8,8 +8,10 @@ state, which the leader may not know. `✓` marks followers that have all commit
 
 from cluster.core.types import node_number
 from cluster.telemetry.events import NodeState, PeerProgress
+from cluster.telemetry.queries.node_settings import find_policy
 from cluster.telemetry.queries.own_clock import mark_own_clock
 from cluster.telemetry.queries.quorum import current_leader, has_quorum_contact, quorum_size, voters_of
+from cluster.telemetry.queries.zones import count_in_flight
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links
 from tui.modes.lab.panes.causes import explain_follower_lag
@@ -17,6 +19,7 @@ from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import count, duration, fit, window_around
+from tui.widgets.logs_picture.comparison import IN_FLIGHT_MAX
 
 STATE_COLUMN_WIDTH_MIN = 76  # a narrower pane needs the room for the cause of a lag
 
@@ -97,7 +100,10 @@ def _render_follower(
     lag = _lag_in_entries(leader, peer)
     has_all_committed = peer.match_index >= leader.commit
     cursor = ui.mode_state(LabState).selection.cursor_at(peer.node)
-    is_overdue = view.lab is not None and peer.ack_age_us > view.lab.election_min_us
+    is_overdue = view.lab is not None and peer.ack_age_us > find_policy(view, leader.node).raft.election_min_us
+    # With zones, some entries are always on the way.
+    usual_lag = IN_FLIGHT_MAX + count_in_flight(view, leader.node, peer.node) if view.zones else 0
+    is_lagging = lag is not None and lag > usual_lag
     return [
         cursor.margin,
         Span(f"{peer.node:<3}", cursor.style_name("")),
@@ -106,6 +112,6 @@ def _render_follower(
         Span(" ✓" if has_all_committed and not ui.ascii else " y" if has_all_committed else "  ", "good"),
         Span(f"{'?' if lag is None else peer.match_index:>8}"),
         Span(f"{peer.next_index:>8}"),
-        Span(f"{'?' if lag is None else lag:>6}", "warn" if lag else "dim"),
+        Span(f"{'?' if lag is None else lag:>6}", "warn" if is_lagging else "dim"),
         Span(f"  {duration(peer.ack_age_us):<10}", "bad" if is_overdue else ""),
     ]

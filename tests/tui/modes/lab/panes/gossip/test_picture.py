@@ -23,7 +23,7 @@ def draw_tree(view, width=80, height=18, **selection):
 @pytest.mark.parametrize(("nodes", "rounds"), [(10, 0.8), (50, 1.5)])
 def test_expected_spread_time_matches_the_published_model(nodes, rounds):
     view = sample.healthy(nodes)
-    delays = expect_delays(view, view.now_us)
+    delays = expect_delays(view, view.now_us, "n1")
     assert (len(delays), delays[0], round(delays[-1] / sample.GOSSIP_US, 1)) == (nodes, 0, rounds)
 
 
