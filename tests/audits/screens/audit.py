@@ -1,7 +1,8 @@
 """Reads the screens at sampled times of generated runs, and judges each statement.
 
 To read the errors of seeds 100 to 199, run `python -m tests.audits.screens.audit 100 200`. Add `all` to list every
-error and all text that was not judged, instead of a few examples.
+error and all text that was not judged, instead of a few examples. Add `places` for runs with zones and
+settings of single nodes.
 """
 
 import random
@@ -103,15 +104,15 @@ def judge_history(seed, history, findings, read=read_screens):
         judge_sample(Sample(history, at_us), read(view, random.Random(at_us)), seed, findings)
 
 
-def choose_run(seed):
-    return generate_run(seed, LASTING_LOSS if seed % 10 == 9 else LONG)
+def choose_run(seed, with_places=False):
+    return generate_run(seed, LASTING_LOSS if seed % 10 == 9 else LONG, with_places=with_places)
 
 
-def audit(seeds):
+def audit(seeds, with_places=False):
     findings = Findings()
     for seed in seeds:
-        run = choose_run(seed)
-        findings.scripts[seed] = run.branch.setup.script
+        run = choose_run(seed, with_places)
+        findings.scripts[seed] = (*run.branch.setup.zones.names, *run.branch.setup.script)
         judge_history(seed, History(run), findings)
     return findings
 
@@ -149,5 +150,5 @@ def format_report(findings, is_complete=False):
 
 
 if __name__ == "__main__":
-    found = audit(range(int(sys.argv[1]), int(sys.argv[2])))
+    found = audit(range(int(sys.argv[1]), int(sys.argv[2])), with_places="places" in sys.argv[3:])
     sys.stdout.write(format_report(found, is_complete="all" in sys.argv[3:]) + "\n")

@@ -297,7 +297,7 @@ def was_paused_for(sample, time):
 def is_level_consistent(sample, number):
     """The level that the screen shows has reached the threshold only if the observer suspects, or is holding back."""
     observer, peer = sample.source.pair
-    if number < sample.history.policy.detect.threshold:
+    if number < sample.now.places.policy_of(observer, sample.history.policy).detect.threshold:
         return trusts(sample, observer, peer)
     return True in sample.opinions(observer, peer) or (None if was_observer_paused(sample) else False)
 

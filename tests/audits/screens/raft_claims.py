@@ -220,7 +220,8 @@ def will_step_down(sample, node):
 
 
 def will_start_election(sample):
-    within_us = 2 * sample.history.policy.raft.election_max_us / min([1, *sample.now.drifts.values()])
+    policies = [sample.now.places.policy_of(node, sample.history.policy) for node in sample.now.nodes]
+    within_us = 2 * max(policy.raft.election_max_us for policy in policies) / min([1, *sample.now.drifts.values()])
     return sample.foresees(
         within_us, lambda moment: any(moment.nodes[name].role != "follower" for name in moment.running)
     )

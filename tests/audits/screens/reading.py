@@ -10,6 +10,7 @@ from tui.modes.lab.panes.detector.pair import selected_pair
 from tui.modes.lab.panes.live.topology import LabSceneBuilder
 from tui.modes.lab.state import LabState
 from tui.state import UiState
+from tui.widgets.drawing.spans import duration
 
 # Wide enough for the longest wordings, which make the most statements.
 WIDTH = 150
@@ -69,12 +70,28 @@ def _read_pane(view, ui, pane):
 
 def _list_labels(scene):
     """Yield each label of the cluster picture after its owner's name. In the drawn rows, only its place tells that."""
+    for group in scene.clients:
+        yield from _list_client_labels(group)
     for side in scene.sides:
+        for zone in side.zones:
+            yield f"zone {' '.join(zone.nodes)}: {' '.join(zone.heading.wordings[0].split())}"
         yield f"side {' '.join(node.id for node in side.nodes)}: {' '.join(side.heading.wordings[0].split())}"
         for node in side.nodes:
             yield f"{node.id} {node.role.wordings[0]}" + (f" term {node.term}" if node.term else "")
-            yield from (f"{node.id} {note.wordings[0]}" for note in node.notes)
+            yield from (f"{node.id} {note.wordings[0]}" for note in (*node.notes, *node.tags))
             if node.receipt or node.lacks_rumor:
                 yield f"{node.id} {'has rumor' if node.receipt else 'no rumor'}"
     for peer, opinions in scene.opinions:
         yield from (f"{each.observer} {'suspects' if each.suspects else 'trusts'} {peer}" for each in opinions)
+
+
+def _list_client_labels(group):
+    owner = f"clients {group.zone}"
+    if group.problem:
+        yield f"{owner} {group.problem.wordings[0]}"
+    for kind, latency_us in (("write", group.write_us), ("read", group.read_us)):
+        if latency_us is not None:
+            yield f"{owner} {kind} {duration(latency_us)}"
+    yield from (
+        f"{owner} {part.label.wordings[0]}" for part in group.parts if part.label.wordings[0] and part.duration_us
+    )

@@ -7,6 +7,7 @@ run. If you reword a screen, update its table: text that no pattern matches is c
 from tests.audits.screens import gossip_claims as gossip
 from tests.audits.screens import raft_claims as raft
 from tests.audits.screens import story_claims as story
+from tests.audits.screens import zone_claims as zones
 
 GENERAL = None
 
@@ -39,7 +40,7 @@ NARRATOR = {
     r"(?:only )?{found} of {total} voters can write[a-z ]*": raft.count_writable,
     r"{number} needed": raft.is_majority,
     r"Writes cannot commit until {number} more voters? recovers?": raft.needs_more,
-    r"one more failure stops all writes|the cluster tolerates {number} more failures?": raft.tolerates,
+    r"[Oo]ne more failure stops all writes|[Tt]he cluster tolerates {number} more failures?": raft.tolerates,
     r"Network partition": raft.is_split,
     r"Partial partition: messages are dropped on {number} links?": raft.count_dead_links,
     r"Partial partition: messages from {node} to {peer} are dropped": raft.is_link_dead,
@@ -50,6 +51,19 @@ NARRATOR = {
     r"{node} is catching up: {number} entries behind": raft.lags,
     r"{peer} was suspected in a {time} pause": gossip.was_suspected_in_pause,
     r"{peer} was suspected in a [^:]* tolerates it": gossip.is_pause_advice_sound,
+    r"{node} leads from {zone}": zones.leads_from,
+    r"{node} leads\.": raft.leads,
+    r"A write needs [^.]*so it takes at least {time}": zones.commits_in,
+    r"A write needs {node}": zones.is_in_quorum,
+    r"A write needs [^.]*one node in {zone},": zones.commits_through,
+    r"A write commits within {_zone}, which has a majority of the voters|Commits stay within {_zone}": zones.commits_in,
+    r"Clients in {zone} add {time}": zones.is_apart_from_leader,
+    r"{zone} (?:is|are) {zonestate}": zones.is_zone_in_state,
+    r"{zone} is {_zonestate}, and its clients get no service": zones.is_unserved,
+    r"Commits (?:now wait|(?:do not need [^,]*, and )?take at least) {time}": zones.commits_in,
+    r"Commits now wait {_time} for {zone} \(": zones.commits_through,
+    r"The election timeout of {node} \({time}\)(?: can expire| is too short)": zones.has_election_timeout,
+    r"between heartbeats of {node} \({time}\)": zones.has_heartbeat_interval,
     r"H to heal": raft.can_heal,
     r"r to restart {nodes}": raft.can_restart,
     r"Press|\w (?:for details|for the chart|to apply|to start a rumor)": GENERAL,
@@ -81,10 +95,12 @@ EFFECTS = {
     r"\+{time} ✓ writes commit again": story.committed_again,
     r"\+{time} ◉ (?:“deploy” )?reached (?:{nodes}|all \d nodes)": story.rumor_arrived,
     r"now ○ {nodes} lacks? it": gossip.lack_rumor,
-    r"^00:\d\d (?:start \d nodes|rumor .*)": GENERAL,
+    r"✗ clients in {zone} get no service": zones.was_unserved,
+    r"^00:\d\d (?:start \d nodes(?: in \d zones)?|rumor .*|set .*|rtt .*)": GENERAL,
 }
 SUMMARY_BAR = {
     r"★ {node} leads term {term}": raft.leads_and_runs,
+    r"★ {node} leads term \d+ from {zone}": zones.leads_from,
     r"◆ {node} stale": raft.is_stale,
     r"no leader": raft.has_no_leader,
     r"no writes(?:: election needed)?": raft.cannot_commit,
@@ -101,6 +117,25 @@ SUMMARY_BAR = {
 CARDS = {
     r"^side {nodes}: . {status} {found} of {total} voters(?:, can write)?": raft.has_status,
     r"^{node} \S {state}(?: term {term})?$": raft.has_state,
+    r"^side .* commits (?:in ≥{time}|within {_zone})": zones.commits_in,
+    r"^side .* through {zone}": zones.commits_through,
+    r"^zone {nodes}: {zone}": zones.holds_nodes,
+    r"^zone {_nodes}: {zone} leader's zone": zones.has_leader,
+    r"^zone {_nodes}: {zone} {time} from {other}": zones.is_apart,
+    r"^zone {_nodes}: {zone} .*, {time} from {other}": zones.is_apart,
+    r"^{node} acks (?:in ≥{time}|locally)": zones.acknowledges_in,
+    r"^{node} in quorum": zones.is_in_quorum,
+    r"^{node} quorum: .*": zones.is_tied,
+    r"^{node} not needed": zones.is_not_needed,
+    r"^{node} \* {setting}": zones.has_own_setting,
+    r"^clients {zone} {kind} {time}": zones.has_median,
+    r"^clients {zone} round trip to {node}: {time}": zones.is_apart_from_node,
+    r"^clients {_zone} commit {time}": zones.commits_in,
+    r"^clients {zone} ✗ no service for {time}": zones.is_unserved,
+    r"^clients {zone} .*: cut off from leader {node}": zones.is_cut_off_from,
+    r"^clients .*: no quorum": raft.has_no_quorum,
+    r"^clients .*: no leader": raft.has_no_leader,
+    r"^clients {_zone} (?:other {_time}|measuring…)": GENERAL,
     r"^{node} in sync": raft.is_in_sync,
     r"^{node} {number} behind": raft.lags,
     r"^{node} no leader": raft.has_no_leader_in_reach,
@@ -114,9 +149,10 @@ CARDS = {
     r"^{nodes} no rumor": gossip.lack_rumor,
 }
 NODE_TABLE = {
-    r"^{node} \S {state} (?:{term}|-)": raft.has_state,
-    r"^{node} \S {_state} \d+ {number}": raft.has_commit,
-    r"^{node} \S {_state} .*? {verb} {time} #{number}": raft.is_fault_active,
+    r"^{node}\*? \S {state}(?: {_zone})? (?:{term}|-)": raft.has_state,
+    r"^{node}\*? \S {_state} {zone}": zones.is_in_zone,
+    r"^{node}\*? \S {_state}(?: {_zone})? \d+ {number}": raft.has_commit,
+    r"^{node}\*? \S {_state} .*? {verb} {time} #{number}": raft.is_fault_active,
     r"^[A-E] {found}/{total} {status}": raft.has_status,
     r"^node role .*": GENERAL,
 }
@@ -139,6 +175,7 @@ INSPECTOR = {
     r"^log last {last}, committed {number}": raft.has_log,
     r"last quorum contact {time} ago": raft.had_quorum_contact,
     r"^disk write pending for {time}": raft.has_pending_write,
+    r"^zone {zone}; round trips of {time} to {other}": zones.is_apart,
     r"^… .*": GENERAL,
 }
 RAFT = {
@@ -192,6 +229,9 @@ FAULTS = {
     r"#{number} .* active for {_time}, {time} left(?:, by script)?": story.has_time_left,
     r"#{number} .* expired after {time}(?:, by script)?": story.lasted,
     r"{time} outage": story.had_outage,
+    r"(?:no request succeeded for a total of|requests work again after an outage of) {time}": zones.had_outage,
+    r"no request from {zone} succeeded for {time}": zones.was_unserved,
+    r"{zone} unserved for {time}": zones.was_unserved,
     r"nothing was committed for a total of {time}": story.had_outage,
     r"No outage was seen\. This run has no client statistics[^.]*": story.had_no_outage,
     r"{node} term {term}": raft.had_term,
@@ -256,7 +296,9 @@ DETECTOR = {
 }
 
 TABLES_BY_PANE = {
-    "title": ({r"no faults|{number} faults?": raft.count_faults, r"faultline LIVE.*seed|nodes sim": GENERAL},),
+    "title": (
+        {r"no faults|{number} faults?": raft.count_faults, r"faultline LIVE.*seed|nodes(?: in \d zones)? sim": GENERAL},
+    ),
     "pulse": (SUMMARY_BAR, REASONS),
     "narrator": (NARRATOR, REASONS),
     "cards": (CARDS, REASONS),

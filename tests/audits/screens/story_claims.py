@@ -7,6 +7,7 @@ import re
 from itertools import pairwise
 
 from cluster.core.types import MS, SECOND
+from tests.audits.screens import zone_claims
 from tests.audits.screens.raft_claims import FAULT_KINDS
 from tests.audits.screens.sample import REPORT_INTERVAL_US
 
@@ -20,7 +21,12 @@ _PAIRS = re.compile(r"φ ((?:n\d ?)+) suspects? ((?:n\d ?)+)")
 def _list_action_times_us(sample):
     """Return the times of the actions in the second that the heading above the statement gives."""
     headings = _HEADING.findall(sample.source.text, 0, sample.match.end())
-    times_us = [0, *sample.history.fault_changes_us, *(each.at_us for each in sample.history.receipts[:1])]
+    times_us = [
+        0,
+        *sample.history.places_changes_us,
+        *sample.history.fault_changes_us,
+        *(each.at_us for each in sample.history.receipts[:1]),
+    ]
     return [at_us for at_us in times_us if headings and at_us // SECOND == int(headings[-1])]
 
 
@@ -170,6 +176,8 @@ def _list_commit_gaps_us(sample):
 
 def had_outage(sample, time):
     """Commits are sampled twice a second, so each outage may be measured that much too long, but not invented."""
+    if sample.history.clients_began_us is not None:
+        return zone_claims.had_outage(sample, time)
     gaps_us = [gap_us for gap_us in _list_commit_gaps_us(sample) if gap_us > SECOND // 3]
     return time.us <= sum(gaps_us) + len(gaps_us) * SECOND // 2
 

@@ -17,6 +17,8 @@ pytestmark = pytest.mark.exhaustive
 # The later seeds each have a rare error that was fixed: a false lag, a total loss, a skewed disk wait, a stale leader,
 # a restarted observer, two with a fast clock, a pause of two nodes, and φ at the threshold.
 QUICK_SEEDS = (*range(8), 35, 36, 34, 375, 222, 331, 406, 328, 350, 40_077, 50_188)
+QUICK_SEEDS_WITH_PLACES = (35, 100)  # a region is isolated; a node has its own election timeout
+FULL_SEEDS_WITH_PLACES = range(40_000, 40_100)
 FULL_SEEDS = range(40_000, 40_300)
 # A little above the shares at present, so that a screen cannot pass by being reworded.
 UNJUDGED_SHARES_MAX = {"live": 0.15, "raft": 0.2, "gossip": 0.1, "faults": 0.35, "detector": 0.27}
@@ -68,6 +70,20 @@ PLANTED = {
 }
 
 
+PLANTED_WITH_PLACES = {
+    "halves the commit time": (reword("cards", "commits in ≥80", "commits in ≥40"), "commits_in"),
+    "delays an acknowledgement": (reword("cards", "acks in ≥", "acks in ≥1"), "acknowledges_in"),
+    "takes a spare follower for required": (reword("cards", "not needed", "in quorum"), "is_in_quorum"),
+    "misstates a median": (reword("cards", r"(?<=write )\d", add_one), "has_median"),
+    "prolongs a zone's outage": (reword("cards", r"(?<=no service for )\d", add_one), "is_unserved"),
+}
+
+
+@pytest.fixture(scope="module")
+def histories_with_places():
+    return {seed: History(choose_run(seed, with_places=True)) for seed in QUICK_SEEDS_WITH_PLACES}
+
+
 @pytest.fixture(scope="module")
 def findings():
     """Judge the real screens and the planted errors together, because they share each run's history."""
@@ -109,6 +125,34 @@ def test_most_statements_are_judged(findings, screen):
 @pytest.mark.parametrize("name", PLANTED)
 def test_planted_error_fails_the_audit(findings, name):
     assert list_caught(findings, name)
+
+
+def test_screens_with_places_have_no_error(histories_with_places):
+    found = Findings()
+    for seed, history in histories_with_places.items():
+        judge_history(seed, history, found)
+    assert not found.errors
+    assert found.unjudged_share("live") <= UNJUDGED_SHARES_MAX["live"]
+
+
+@pytest.mark.parametrize("name", PLANTED_WITH_PLACES)
+def test_planted_error_about_zones_fails_the_audit(histories_with_places, name):
+    read, claim = PLANTED_WITH_PLACES[name]
+
+    def read_cards(view, rng):
+        return [next(source for source in read(view, rng) if source.pane == "cards")]
+
+    found = Findings()
+    for seed, history in histories_with_places.items():
+        judge_history(seed, history, found, read_cards)
+    assert claim in {error.claim for error in found.errors}
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(3_600)
+def test_screens_of_100_runs_with_places_are_true():
+    found = audit(FULL_SEEDS_WITH_PLACES, with_places=True)
+    assert not found.errors, format_report(found)
 
 
 @pytest.mark.slow

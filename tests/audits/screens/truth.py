@@ -11,6 +11,7 @@ from functools import cached_property
 from itertools import pairwise, takewhile
 from typing import NamedTuple
 
+from cluster.commands.places import Places
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.gossip.ready import RumourReceived
@@ -19,18 +20,22 @@ from cluster.core.types import MS
 from cluster.sim.branches.lab_reporter import LabReporter
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
+from cluster.sim.workload.clients import find_client_number
 from cluster.telemetry.events import FaultBegan, FaultEnded, SupervisorTick
 from cluster.telemetry.fold import fold
+from cluster.telemetry.history.history_line import NOT_SWAPPED
 from cluster.telemetry.tracing.field_changes import read_fields
 from cluster.telemetry.tracing.gossip_trace import DetectorUpdate, GossipUpdate
 from cluster.telemetry.tracing.input_kinds import START
 from cluster.telemetry.tracing.turns import FIELDS, ExternalEvent, Turn
 from cluster.telemetry.view import EMPTY
+from tests.tui.simulated_clients import OperationCounter
 
 NEVER_US = 1 << 62
 EVEN_SAMPLES = 12
 # Screens are most often wrong just after a fault has begun or ended, so each change gets one more sample this soon.
 AFTER_CHANGE_US = 400 * MS
+COUNT_INTERVAL_US = 500 * MS  # between two counts of the clients' operations, as in a live lab
 _WATCHED_FIELDS = {"role", "term", "leader", "commit", "last_index", "durable_index"}
 
 
@@ -61,6 +66,7 @@ class Moment:
     """The cluster from `at_us` until the next moment.
 
     `cut` has the partitioned links, and `dead_links` also those that lose every message. `disks` has the faulty ones.
+    `delays_us` has the least time that distance and faults add on each link.
     """
 
     at_us: int
@@ -69,6 +75,8 @@ class Moment:
     dead_links: frozenset
     disks: dict
     drifts: dict
+    places: Places
+    delays_us: dict
 
     @property
     def majority(self):
@@ -135,6 +143,12 @@ class Verdict(NamedTuple):
     is_suspected: bool
 
 
+class Success(NamedTuple):
+    at_us: int
+    latency_us: int
+    is_read: bool
+
+
 class Receipt(NamedTuple):
     at_us: int
     node: str
@@ -142,7 +156,10 @@ class Receipt(NamedTuple):
 
 
 class History:
-    """Everything that happened in a run, and in `views` the dashboard's view at each sampled time."""
+    """Everything that happened in a run, and in `views` the dashboard's view at each sampled time.
+
+    A run with zones gets the clients of a live lab, once it has a leader.
+    """
 
     def __init__(self, run):
         self.moments = []
@@ -152,6 +169,8 @@ class History:
         self.heartbeats_us = defaultdict(list)  # by (observer, peer)
         self.limits_us = defaultdict(list)  # by (observer, peer): each time, and the silence that φ allowed from then
         self.writes = defaultdict(list)  # to disk, by node
+        self.successes = defaultdict(list)  # of those clients, by zone
+        self.clients_began_us = None
         self.views = {}
         self._view = EMPTY
         self._has_changed = True
@@ -178,6 +197,10 @@ class History:
         return sorted({at_us for fault in self.faults.values() for at_us in (fault.began_us, fault.ended_us)})
 
     @cached_property
+    def places_changes_us(self):
+        return [after.at_us for before, after in pairwise(self.moments) if before.places is not after.places]
+
+    @cached_property
     def role_changes(self):
         """Each change of a node's role or term, as (time, name, node before, node after)."""
         changes = []
@@ -189,18 +212,38 @@ class History:
         return changes
 
     def _simulate(self, run):
-        stepped = SteppedRun(run.branch.setup, turn_recorder=TurnRecorder(self._record, LabReporter(self._fold)))
+        setup = run.branch.setup
+        counter = OperationCounter()
+        stepped = SteppedRun(setup, counter.listen, TurnRecorder(self._record, LabReporter(self._fold)))
         world = stepped.world
         self.policy = world.policy
         self.end_us = run.end_us
-        for sample_us in [*_choose_sample_times(run), run.end_us]:
-            while world.callback_queue[0][0] <= sample_us:
+        sample_times_us = {*_choose_sample_times(run), run.end_us}
+        count_times_us = range(COUNT_INTERVAL_US, run.end_us + 1, COUNT_INTERVAL_US) if setup.zones else ()
+        for now_us in sorted({*sample_times_us, *count_times_us}):
+            while world.callback_queue[0][0] <= now_us:
                 if self._has_changed:
                     self._add_moment(world)
                 stepped.advance(1)
             self._add_moment(world)
-            self._fold(SupervisorTick(sample_us, cpu_us=0))  # it moves the clock even if every node is down
-            self.views[sample_us] = self._view
+            if now_us in count_times_us:
+                if self.clients_began_us is None and self.moments[-1].leader:
+                    self.clients_began_us = now_us
+                    counter.start_clients(stepped)
+                self._fold(counter.count(now_us))
+            if now_us in sample_times_us:
+                self._fold(SupervisorTick(now_us, cpu_us=0))  # it moves the clock even if every node is down
+                self.views[now_us] = self._view
+        self._record_successes(counter.lines, setup.zones)
+
+    def _record_successes(self, lines, zones):
+        invoked_us = {}
+        for line in lines:
+            if line.kind == "invoke":
+                invoked_us[line.process] = line.at_us
+            elif line.kind == "ok" or line.error == NOT_SWAPPED:
+                success = Success(line.at_us, line.at_us - invoked_us[line.process], line.f == "read")
+                self.successes[zones.zone_of_client(find_client_number(line.process))].append(success)
 
     def _fold(self, event):
         self._view = fold(self._view, event)
@@ -256,6 +299,8 @@ class History:
             dead_links=frozenset(link for link, fault in faults.items() if fault.cut or fault.loss >= 1),
             disks={fault.node: fault.disk for fault in plan.nodes if fault.disk != "ok"},
             drifts={fault.node: fault.drift for fault in plan.nodes if fault.drift != 1},
+            places=world.places,
+            delays_us=_read_delays_us(world) if world.zones else {},
         )
         self.moments.append(moment)
 
@@ -276,6 +321,16 @@ class History:
             suspects=frozenset(peer for peer in world.hosts if not replica.detector.alive(peer)),
             has_rumor=bool(self.receipts) and "deploy" in replica.gossip.keys_of(self.receipts[0].node).values(),
         )
+
+
+def _read_delays_us(world):
+    delays_us = {}
+    for link in world.links:
+        ends = (link.source.node, link.target.node)
+        delays_us[ends] = world.zones.one_way_us(*ends)
+        if link.fault:
+            delays_us[ends] += max(0, link.fault.delay_us - link.fault.jitter_us)
+    return delays_us
 
 
 def _choose_sample_times(run):
