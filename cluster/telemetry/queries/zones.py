@@ -139,7 +139,8 @@ def list_lost_zones(view: ClusterView, leader: NodeId) -> list[str]:
 def list_zone_services(view: ClusterView) -> tuple[ZoneService, ...]:
     if view.ops is None or view.ops.service is None:
         return ()
-    return view.ops.service.zones
+    # A damaged recording may lack the event that declares the zones.
+    return tuple(service for service in view.ops.service.zones if service.zone in view.zones.names)
 
 
 def is_unserved(view: ClusterView, service: ZoneService) -> bool:

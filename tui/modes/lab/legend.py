@@ -3,7 +3,6 @@
 from cluster.commands.dialect import LabKind
 from cluster.commands.verbs import faults_of
 from tui.modes.lab.panes.gossip import lag, lag_table
-from tui.modes.lab.panes.live.zone_labels import COMMIT_STYLE, OTHER_STYLE, TRIP_STYLE
 from tui.modes.lab.state import LabState
 from tui.state import UiState
 from tui.widgets.cluster_picture.scene import OWN_SETTINGS_MARK
@@ -160,14 +159,14 @@ LEGENDS: dict[str, Legend] = {
 
 
 _ZONE_SYMBOLS = [
-    Symbol("┌ eu ┐", "title", "a zone, and its round trip to the leader's zone", "+ eu +"),
-    Symbol("≥80 ms", "text", "the least time that distance and injected delays allow", ">80 ms"),
-    Symbol("in quorum", "good", "a commit waits for this follower"),
-    Symbol("n3 or n4", "good", "a commit waits for the first of these"),
-    Symbol("trip", TRIP_STYLE, "from the clients to the leader and back"),
-    Symbol("commit", COMMIT_STYLE, "from the leader to a majority and back"),
-    Symbol("other", OTHER_STYLE, "the rest of a write, such as disks and queues"),
-    Symbol("rtt", "text", "in NODES: the measured round trip to the leader"),
+    Symbol("┌ eu", "title", "a zone, and its round trip to the leader's zone", "+ eu"),
+    Symbol("≥", "text", "the least time that distance and injected delays allow", ">"),
+    Symbol("╰─╯", "good", "in quorum: a commit waits for this follower", "+-+"),
+    Symbol("╰─╯", "good", "n3 or n4: a commit waits for the first of these", "+-+"),
+    Symbol("███", "follower", "trip: from the clients to the leader and back", "###"),
+    Symbol("███", "leader", "commit: from the leader to a majority and back", "###"),
+    Symbol("███", "dim", "other: the rest of a write, such as disks and queues", "###"),
+    Symbol("rtt", "text", "in NODES: the round trip to the leader"),
 ]
 _SETTINGS_SYMBOLS = [Symbol(f"n5{OWN_SETTINGS_MARK}", "title", "the node has settings of its own; enter lists them")]
 

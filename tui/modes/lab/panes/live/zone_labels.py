@@ -19,9 +19,9 @@ from tui.widgets.cluster_picture.scene import OWN_SETTINGS_MARK, ClientGroup, La
 from tui.widgets.drawing.spans import count, duration
 
 # The styles of the parts of a write. Each part also has its name, if that fits.
-TRIP_STYLE = "follower+inverse"
-COMMIT_STYLE = "leader+inverse"
-OTHER_STYLE = "dim+inverse"
+_TRIP_STYLE = "follower+inverse"
+_COMMIT_STYLE = "leader+inverse"
+_OTHER_STYLE = "dim+inverse"
 _CLIENT_NAMES_MAX = 2  # more would take room from the bars
 _NAME_CUTS = (8, 5, 3)  # a long name is cut to these lengths before the distance beside it is dropped
 
@@ -139,12 +139,12 @@ def _divide_write(view: ClusterView, service: ZoneService) -> tuple[LatencyPart,
     path = find_commit_path(view)
     # After a change, the median lags for a few requests, and the present times do not explain it.
     if path is None or path.leader != service.node or trip_us + path.commit_us > service.write_us:
-        return (LatencyPart(Label(style=OTHER_STYLE), service.write_us),)
+        return (LatencyPart(Label(style=_OTHER_STYLE), service.write_us),)
     other_us = service.write_us - trip_us - path.commit_us
     return (
-        _build_part((f"round trip to {service.node}:", "round trip", "trip"), trip_us, TRIP_STYLE),
-        _build_part(("commit",), path.commit_us, COMMIT_STYLE),
-        _build_part(("other",), other_us, OTHER_STYLE),
+        _build_part((f"round trip to {service.node}:", "round trip", "trip"), trip_us, _TRIP_STYLE),
+        _build_part(("commit",), path.commit_us, _COMMIT_STYLE),
+        _build_part(("other",), other_us, _OTHER_STYLE),
     )
 
 
