@@ -55,6 +55,8 @@ def _build_policy(
         gossip=GossipPolicy(interval_us=gossip_interval_us),
         detect=DetectPolicy(decider=detector, threshold=threshold),
     )
+    if not settings:
+        return shared
     return with_own_settings(shared, [(each.setting, each.value) for each in settings])
 
 

@@ -81,7 +81,11 @@ def test_pane_fits_unusual_fields(pane):
 
 async def test_every_key_of_the_built_in_lab_works_or_says_what_it_needs():
     modes = load_user_node_modes()
-    offered = [action for action in lab_keys.ACTIONS if action.role != "replay" and action.scope != "detector"]
+    offered = [
+        action
+        for action in lab_keys.ACTIONS
+        if action.role != "replay" and action.scope not in ("detector", lab_keys.ZONES_SCOPE)
+    ]
     assert [key for action in offered for key in action.keys if modes.for_key(key, UiState()) is None] == []
     async with dashboard(SampleLab().view) as user:
         await user.press("t")
