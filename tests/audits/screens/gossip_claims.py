@@ -463,7 +463,8 @@ def received(sample, node, sender=None, time=None):
 
 def received_last(sample, node, sender, time):
     receipts = [each for each in sample.history.receipts if each.at_us <= sample.at_us]
-    return receipts[-1].node == node and received(sample, node, sender, time)
+    last = {each.node for each in receipts if each.at_us == receipts[-1].at_us}  # several can tie
+    return node in last and received(sample, node, sender, time)
 
 
 def spread_before_partition(sample):

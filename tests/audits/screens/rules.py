@@ -134,6 +134,7 @@ CARDS = {
     r"^clients {zone} ✗ no service for {time}": zones.is_unserved,
     r"^clients {zone} .*: cut off from leader {node}": zones.is_cut_off_from,
     r"^clients .*: no quorum": raft.has_no_quorum,
+    r"^clients .*: leader {node} has no quorum": raft.cannot_commit,
     r"^clients .*: no leader": raft.has_no_leader,
     r"^clients {_zone} (?:other {_time}|measuring…)": GENERAL,
     r"^{node} in sync": raft.is_in_sync,

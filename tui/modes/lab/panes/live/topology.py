@@ -126,19 +126,22 @@ class LabSceneBuilder(SceneBuilder):
         # Two nodes' reports differ in age, so use the leader's own record. A new leader has none for a silent peer.
         progress = next((each for each in leader.progress if each.node == follower.node), None)
         stored = progress.match_index if progress and progress.match_index else follower.commit
-        if follower.disk_busy_us <= DISK_BUSY_US:  # it has stored what it knows, even if its responses are lost or late
+        ack_us = self._path.acks_us.get(follower.node) if self._path else None
+        # It has stored what it knows, even if its responses are lost, late or still on their way from another zone.
+        if follower.disk_busy_us <= DISK_BUSY_US or ack_us:
             stored = max(stored, follower.commit)
         behind = leader.commit - stored
         # At a high rate, the entries of one heartbeat interval are normally in flight.
         in_flight = self._writes_per_s * find_policy(self.view, leader.node).raft.heartbeat_us / SECOND
-        in_flight += count_in_flight(self.view, leader.node, follower.node)
+        if ack_us:
+            in_flight += count_in_flight(self.view, leader.node, follower.node)
         if behind > LAG_ENTRIES_MAX + in_flight:
             return Label((f"{behind} behind", f"-{behind}"), "warn")
         is_walled = self.view.nodes[follower.node].side != self.view.nodes[leader.node].side
         if is_walled or self.overview.states[follower.node] == "candidate":
             return Label(("no leader", ""), "dim")
-        if self._path is not None and follower.node in self._path.acks_us:
-            return self._describe_healthy(follower, label_acknowledgement(self._path.acks_us[follower.node]))
+        if ack_us is not None:
+            return self._describe_healthy(follower, label_acknowledgement(ack_us))
         return self._describe_healthy(follower, Label(("in sync", "synced"), "dim"))
 
     def _describe_healthy(self, state: NodeState, trend: Label) -> Label:

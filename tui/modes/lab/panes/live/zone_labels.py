@@ -119,6 +119,8 @@ def _label_problem(view: ClusterView, service: ZoneService) -> Label | None:
 
 def _explain_no_service(view: ClusterView, zone: str) -> str:
     status = cluster_status(view)
+    if status.status == NO_LEADER and status.leader:  # the majority is on another side
+        return f"leader {status.leader} has no quorum"
     if status.status != QUORUM:
         return {NO_QUORUM: "no quorum", NO_LEADER: "no leader"}.get(status.status, status.reason)
     return f"cut off from leader {status.leader}" if _are_clients_cut_off(view, zone, status.leader) else ""
