@@ -5,7 +5,7 @@ from statistics import median_low
 
 from cluster.check.service_reporter import ServiceReporter
 from cluster.sim.workload.clients import find_client_number
-from cluster.sim.workload.lab_clients import LAB_CLIENT_COUNT, LAB_RATE
+from cluster.sim.workload.lab_clients import LAB_RATE, count_lab_clients
 from cluster.telemetry.events import OpsCounted
 from cluster.telemetry.history.history_line import HistoryLine
 
@@ -23,7 +23,7 @@ class OperationCounter:
 
     def start_clients(self, run):
         first = len(run.world.clients) + 1
-        self._clients = range(first, first + LAB_CLIENT_COUNT)
+        self._clients = range(first, first + count_lab_clients(run.world.zones))
         run.add_overrides([f"before {run.world.steps + 1} lab clients"])
 
     def listen(self, record):

@@ -60,7 +60,7 @@ def test_home_screen_says_what_a_write_costs_from_each_zone_and_why():
 def test_home_screen_says_what_a_lost_zone_costs():
     picture = read(view_at(11), "topology")
     assert "commits in ≥150 ms through ap" in picture
-    assert re.search(r"eu c2 c5 ✗ no service for 3\.\d s: cut off from leader n2", picture)
+    assert re.search(r"eu 6 clients ✗ no service for 3\.\d s: cut off from leader n2", picture)
     assert read(view_at(11), "narrator") == (
         "eu is cut off, and its clients get no service. Commits now wait 150 ms for ap (80 ms with eu). "
         "One more failure stops all writes. Press H to heal."
@@ -71,7 +71,7 @@ def test_unserved_zone_is_harm_but_no_outage():
     view = view_at(16)
     assert view.ops.service.outage_count == 0
     faults = read(view, "faultlist", 120, 24)
-    assert re.search(r"partition eu \| us,ap .* eu unserved for 4\.\d s", faults)
+    assert re.search(r"partition eu \| us,ap .* eu unserved for 5\.\d s", faults)
     assert re.search(r"slower than usual .* \(median up to 30\d ms\)", faults)
     assert re.search("clients in eu get no service.* end of partition .* clients in eu are served again", faults)
 
