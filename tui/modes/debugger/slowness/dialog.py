@@ -57,10 +57,8 @@ class SlownessDialog:
         except FaultlineError as error:
             self.error = str(error)
         else:
-            parts = self.answer.parts
-            self.index = parts.index(
-                max(parts, key=lambda part: (sum(part.fault_delays_us.values()), part.duration_us))
-            )
+            delays_us = [sum(part.fault_delays_us.values()) for part in self.answer.parts]
+            self.index = delays_us.index(max(delays_us))
         self._dashboard.request_frame()
 
     @property
