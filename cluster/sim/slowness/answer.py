@@ -68,7 +68,7 @@ class Shares(msgspec.Struct, frozen=True, kw_only=True):
         distance_us: What distance costs with this leader while all voters are healthy.
         faults_us: What the write would save without `faults`. It includes a detour to a farther voter.
         retries_us: The attempts before the one that succeeded.
-        other_us: The local network, the disks and the queues.
+        other_us: The local network, the disks, the queues, and any wait that no fault accounts for.
     """
 
     distance_us: Micros

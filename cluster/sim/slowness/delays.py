@@ -71,10 +71,13 @@ class DelayFinder:
         return _allocate(end_us - start_us - self._usual_write_us, [*limits, *waits])
 
     def blame_resend(self, leader: NodeId, follower: NodeId, start_us: Micros, end_us: Micros) -> Delays:
-        """Attribute the wait for a message that gets through. Faults that lose messages come first."""
+        """Attribute the wait for a message that gets through.
+
+        Faults that lose messages come first, and share it equally, because any one of them can have caused it.
+        """
         faults = self.list_faults_between(leader, follower, start_us, end_us)
-        faults.sort(key=lambda fault: isinstance(fault.command, model.Latency | model.Disk))
-        return _allocate(end_us - start_us, [(fault.id, FOREVER_US) for fault in faults])
+        losing = [fault for fault in faults if not isinstance(fault.command, model.Latency | model.Disk)] or faults
+        return _allocate(end_us - start_us, [(fault.id, (end_us - start_us) // len(losing)) for fault in losing])
 
     def list_faults_between(
         self, leader: NodeId, follower: NodeId, start_us: Micros, end_us: Micros

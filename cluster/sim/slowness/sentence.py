@@ -60,7 +60,7 @@ def _describe_causes(answer: SlowWrite, zones: Zones) -> str:
         if not is_rest_noticeable:
             return f"Nothing is slow beyond distance: {_describe_distance(answer, zones)}."
     if is_rest_noticeable:
-        causes.append(("the local network, disks and queues", shares.other_us))
+        causes.append(("other delays", shares.other_us))
 
     (subject, first_us), *others = causes
     verb = "account" if len(shares.faults) > 1 and not shares.distance_us else "accounts"

@@ -34,6 +34,7 @@ REFUSED = "a refusal is right"
 RULES = (MEDIAN, SUM, PATH, DISTANCE, FASTER, COMPLETE, REFUSED)
 
 _ASKED_AFTER_US = 3 * SECOND  # from the first election, which is in the middle of the faults
+_REACH_US = 5 * SECOND  # the manual says that an answer covers no later write
 _ROUND_TRIPS_MS = {("eu", "us"): 80, ("ap", "us"): 150, ("ap", "eu"): 220}  # availability zones are 2 ms apart
 # The rerun's median is another write, so it can differ from a prediction by this much, or by a fifth.
 _MEDIAN_NOISE_US = 10 * MS
@@ -73,7 +74,7 @@ class Case:
         self._debugger.execute("to role leader")
         self.at_us = self._debugger.execute(f"continue {_ASKED_AFTER_US // MS}ms").at_us
         self._zone = random.Random(seed).choice(("", *self.setup.zones.names))
-        self._raw = record(self.setup, self.at_us + _ASKED_AFTER_US)
+        self._raw = record(self.setup, self.at_us + _REACH_US)
         self._healed = {}
 
     def ask(self):

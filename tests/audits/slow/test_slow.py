@@ -13,7 +13,7 @@ from tests.audits.slow.audit import Case, audit, format_report
 pytestmark = pytest.mark.exhaustive
 
 QUICK_SEEDS = range(12)
-FULL_SEEDS = range(50_000, 50_300)  # no answer was fixed against these
+FULL_SEEDS = range(50_000, 50_300)
 # A rerun's median is another write, so a right answer can break the rules `FASTER` and `COMPLETE`.
 RIGHT_SHARE_MIN = 0.95
 EXACT_RULES = {rules.MEDIAN, rules.SUM, rules.PATH, rules.DISTANCE}
