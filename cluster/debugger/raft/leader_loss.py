@@ -129,7 +129,8 @@ def _explain_silence(trace: RunTrace, term: LeaderTerm, timeout: Turn, nodes: Se
     silence_us = sorted(timeout.at_us - contact.at_us for contact in contacts.values())[-count]
     setting = _blame_settings(trace, term.leader, timeout, silence_us)
     interval_us = find_policy(trace, term.leader, timeout.step).raft.heartbeat_us
-    is_early = silence_us <= interval_us + _LATE_HEARTBEAT_US
+    shortest_us = find_policy(trace, timeout.node, timeout.step).raft.election_min_us  # unless its clock has a fault
+    is_early = shortest_us <= silence_us <= interval_us + _LATE_HEARTBEAT_US
     if setting.text and is_early and not _is_any_missing(trace, term, contacts, timeout):
         findings = Findings()  # the next heartbeat was not even due
     cause = describe_silence(findings.causes, term.leader, format_duration(silence_us), setting)

@@ -136,9 +136,22 @@ def _explain_empty_log(trace: RunTrace, leader: NodeId, start: Turn, step: int, 
         if stop.start_us <= start.at_us + find_stall_min_us(trace, step) and stop.end_us > start.at_us
     ]
     if not early:
-        return Cause()
+        return _explain_hindered_clients(trace, conditions, leader, step)
     cause = describe_blockers([stop.blocker for stop in early], "")
     return cause.within(f" because none reached leader {leader}. Clients may have been waiting for another node: ")
+
+
+def _explain_hindered_clients(trace: RunTrace, conditions: Conditions, leader: NodeId, step: int) -> Cause:
+    """With zones, clients share the links between nodes, and so their loss and latency."""
+    zones = trace.places_at(step).zones
+    waits = []
+    for zone in zones.client_zones:
+        if leader not in zones.nodes_in(zone):
+            links = [link for node in zones.nodes_in(zone)[:1] for link in ((node, leader), (leader, node))]
+            faults = [*conditions.list_losses(links), *conditions.list_delays(links, None)]
+            waits.append(conditions.build_wait(faults))
+    cause = describe_blockers(find_blockers(waits).causes, "traffic from other zones")
+    return cause.introduced_by(f" because none reached leader {leader}. Clients may have been waiting: ")
 
 
 def _list_write_requests(trace: RunTrace, node: NodeId, after_step: int, until_step: int) -> list[Turn]:
