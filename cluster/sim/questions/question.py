@@ -432,6 +432,6 @@ def _describe_command(command: model.Command) -> str:
             zone = find_zone_name(target)
             return f"with the leader in {zone}" if zone else f"with {target} as the leader"
         case model.Crash(targets=targets, for_us=0) | model.Isolate(targets=targets, for_us=0):
-            names = join_words([find_zone_name(target) or target for target in targets])
-            return f"with {names} {'down' if isinstance(command, model.Crash) else 'cut off'}"
+            subject = join_words([find_zone_name(target) or target for target in targets])
+            return f"with {subject} {'down' if isinstance(command, model.Crash) else 'cut off'}"
     return f"with '{text}'"

@@ -32,7 +32,7 @@ class CriticalPath(NamedTuple):
     """`completed_by` is "" if no single voter completed the quorum, as with some injected bugs."""
 
     leader: NodeId
-    index: int
+    entry_index: int
     appended: Turn
     parts: tuple[Part, ...]
     voter_sets: Sequence[Sequence[NodeId]]
@@ -73,7 +73,7 @@ class PathFinder:
         voters.sort(key=lambda voter: (voter.confirmed_after_us is None, voter.confirmed_after_us))
         return CriticalPath(
             leader=self._leader,
-            index=self._index,
+            entry_index=self._index,
             appended=self._appended,
             parts=tuple(part for part in parts if part.duration_us),
             voter_sets=self._voter_sets,

@@ -47,7 +47,7 @@ def explain_period(branch: Branch, period: Period, zone: str = "") -> SlowWrite:
         end_us=period.end_us,
         client=medians[zone].client,
         operation=format_operation(replace(summarize_operation(medians[zone].operation), value=None)),
-        index=path.index,
+        index=path.entry_index,
         leader=path.leader,
         total_us=path.total_us,
         parts=path.parts,
