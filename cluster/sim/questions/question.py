@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from cluster.commands import display_command, model
 from cluster.commands.places import PlacesCommand
 from cluster.commands.script import parse_script
-from cluster.commands.settings import SAFEGUARDS, format_setting, with_setting
+from cluster.commands.settings import SAFEGUARDS, display_setting, format_setting, with_setting
 from cluster.commands.targets import find_zone_name
 from cluster.commands.tuning import with_tuning
 from cluster.core.errors import UsageError
@@ -419,19 +419,19 @@ def _describe_setting(command: model.Command) -> str:
 
 
 def _describe_command(command: model.Command) -> str:
-    text = display_command(command.canonical())
     match command:
         case model.SetRoundTrip(round_trip=trip):
             duration = format_precise_duration(trip.duration_us)
             return f"with a round trip of {duration} between {trip.first} and {trip.second}"
         case model.PlaceClients(zones=names):
             return f"with the clients in {join_words(names)}"
-        case model.SetAtNodes():
-            return f"with {text.removeprefix('set ')}"
+        case model.SetAtNodes(targets=targets, setting=setting, value=value):
+            where = ",".join(find_zone_name(target) or target for target in targets)
+            return f"with {display_setting(setting)} {value} at {where}"
         case model.Transfer(targets=(target,)):
             zone = find_zone_name(target)
             return f"with the leader in {zone}" if zone else f"with {target} as the leader"
         case model.Crash(targets=targets, for_us=0) | model.Isolate(targets=targets, for_us=0):
             subject = join_words([find_zone_name(target) or target for target in targets])
             return f"with {subject} {'down' if isinstance(command, model.Crash) else 'cut off'}"
-    return f"with '{text}'"
+    return f"with '{display_command(command.canonical())}'"

@@ -116,6 +116,17 @@ def test_planted_error_fails_the_audit(findings, name):
     assert PLANTED[name][1] <= broken[name]
 
 
+def test_answer_about_zones_is_right_and_a_wrong_median_fails_the_audit():
+    case = sample_case(1, with_places=True)
+    answer = case.ask()
+    judge = Judge(case, answer)
+    assert answer.zones
+    assert judge.judge(answer).errors == []
+    slower = {zone: median_us + 5 * MS for zone, median_us in answer.changed.write_us.items()}
+    planted = replace(answer, changed=replace(answer.changed, write_us=slower))
+    assert rules.WRITES in list_broken_rules(judge.judge(planted))
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(3_600)
 def test_answers_about_300_runs_are_right():

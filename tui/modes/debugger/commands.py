@@ -44,7 +44,7 @@ _USER_NODE_ONLY_COMMANDS = frozenset({"experiment", "pdb"})
 _COMMANDS_UNSUPPORTED_LIVE = frozenset(
     {"back", "delay", "branches", "branch", "compare", "what", "save", "blame", "experiment", "pdb"}
 )
-_LAB_QUESTIONS = ("transfer ", "rtt ", "clients ", "crash ", "isolate ", "set ")
+_LAB_QUESTIONS = ("transfer", "rtt", "clients", "crash", "isolate", "set")
 _QUESTION_EXAMPLES = {
     "rtt": "Type two zones and their round trip, such as '{0} {1} 200ms'.",
     "clients in": "Type their zones, such as '{1}', or '{1},{1},{0}' for two thirds in {1}.",
@@ -84,8 +84,8 @@ def complete_command(
         words = (*words, *(f"slow from {zone}" for zone in zones.names))
     if name == "what" and zones:
         words = (*words, "if rtt", "if clients in", "if crash", "if isolate")
-    change = rest.removeprefix("if ")
-    if name == "what" and change != rest and change.startswith(_LAB_QUESTIONS):
+    _, _, change = rest.partition(" ")
+    if name == "what" and " " in change and debug_commands.command_name(change) in _LAB_QUESTIONS:
         words = (*words, *(f"if {line}" for line in _complete_lab_command(change, nodes, zones)))
     return tuple(f"{verb} {word}" for word in dict.fromkeys(words) if word.lower().startswith(rest.lower()))
 

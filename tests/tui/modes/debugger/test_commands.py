@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.commands.zone_options import parse_zones
 from tui.modes.debugger.commands import complete_command, usage_hints
 
 
@@ -33,3 +34,8 @@ def test_completion_offers_standard_words_and_explains_released_ones() -> None:
 )
 def test_completion_continues_questions_about_nodes(typed, offered):
     assert complete_command(typed, ("n1", "n2")) == offered
+
+
+@pytest.mark.parametrize("line", ["isolate eu", "why slow from eu", "what if transfer eu"])
+def test_zones_are_completed(line):
+    assert complete_command(line[:-1], ("n1", "n2", "n3"), parse_zones("three-regions")) == (line,)

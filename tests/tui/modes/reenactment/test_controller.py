@@ -11,15 +11,16 @@ import pytest
 from msgspec.structs import replace
 
 import cluster
-from cluster.commands.places import Places
-from cluster.commands.zone_options import parse_zones
 from cluster.core.types import MS, SECOND
 from cluster.debugger.built_in.protocols import PROTOCOLS
 from cluster.debugger.debug_commands import parse_command
 from cluster.lab.session.journal import Journal
 from cluster.lab.session.playback import Playback
+from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry.event_types.traffic import KIND_USER_NODES
-from cluster.telemetry.events import FaultBegan, FaultEnded, PlacesChanged, RoleReported, SupervisorTick
+from cluster.telemetry.events import FaultBegan, FaultEnded, RoleReported, SupervisorTick
+from cluster.telemetry.history.history_line import HistoryLine
+from tests.cluster.sim.test_zones import build_setup
 from tests.tui.running_app import dashboard, painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.debugger import lab_keys
@@ -223,13 +224,17 @@ async def test_impossible_reenactment_is_refused_without_a_worker(replay, stoppe
 
 @pytest.mark.exhaustive
 async def test_healthy_lab_with_zones_answers_why_slow_and_offers_what_if(replay):
-    places = PlacesChanged(LAB.at_us, Places(parse_zones("three-regions")), "start")
-    lab = replace(LAB, profile="lan", election_min_us=SECOND)
+    records = []
+    simulation = SteppedRun(build_setup("at 60 heal", seed=4), records.append)  # n1 is elected after 1.2 s
+    while simulation.world.now < 2_900 * MS:
+        simulation.advance(1)
+    lab, *events = (record for record in records if not isinstance(record, HistoryLine))
 
     async def wait_for(pane, words):
-        await until(pilot, lambda: isinstance(app.screen, Overlay) and words in text_of(app, pane))
+        await until(pilot, lambda: toasts(app) or (isinstance(app.screen, Overlay) and words in text_of(app, pane)))
+        assert toasts(app) == []
 
-    async with replay((lab, places, elect(500, "n2", 1))) as (app, pilot):
+    async with replay((replace(lab, profile="lan"), *events)) as (app, pilot):
         await pilot.press("W")
         await wait_for("overlay", "The median write from ap takes 231 ms")
         await pilot.press("left")
@@ -240,7 +245,7 @@ async def test_healthy_lab_with_zones_answers_why_slow_and_offers_what_if(replay
 
         await pilot.press("I", "I")
         await wait_for("overlay", "with the leader in eu")
-        assert "n2 leads from us" in text_of(app, "overlay")
+        assert "n1 leads from us" in text_of(app, "overlay")
 
 
 @pytest.mark.exhaustive
