@@ -16,6 +16,7 @@ _TEXT_WIDTH: Final = 78
 _BAR_WIDTH_MIN: Final = 10
 _TICK_SPACING_MIN: Final = 9  # in cells
 _TICK_STEPS_US: Final = tuple(digit * 10**power for power in range(2, 8) for digit in (1, 2, 5))
+_FAILED_SHARE_MIN: Final = 0.1  # just after an election, a few writes meet a node that knows no leader yet
 _LABELS: Final = {
     PartKind.REDIRECT: "redirect",
     PartKind.RETRY: "failed attempt",
@@ -176,7 +177,8 @@ def describe_sample(answer: SlowWrite) -> str:
     period = f"{answer.start_us / SECOND:.1f}–{answer.end_us / SECOND:.1f} s"
     text = f"This is the median of {format_count(latency.acknowledged, 'write')} in {period}."
     text += f" Slowest: {format_ms(latency.slowest_us or 0, answer.total_us)}."
-    return f"{text} Failed: {latency.failed}." if latency.failed else text
+    is_notable = latency.failed > _FAILED_SHARE_MIN * latency.acknowledged
+    return f"{text} Failed: {latency.failed}." if is_notable else text
 
 
 def draw_alternatives(answer: SlowWrite, selected: int | None = None) -> list[Row]:
