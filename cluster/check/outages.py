@@ -98,9 +98,10 @@ class OutageMeter:
             self._invoked_us[line.process] = line.at_us + self._distances_us[line.process]
             return
 
-        sent_us = self._invoked_us.pop(line.process, line.at_us) - self._distances_us.pop(line.process, 0)
-        # The prediction is repeated, because another leader may have served the request.
-        distance_us = self._predict_distance_us(line)
+        predicted_us = self._distances_us.pop(line.process, 0)
+        sent_us = self._invoked_us.pop(line.process, line.at_us) - predicted_us
+        # The prediction is repeated, because the leader or the client may have moved in the meantime.
+        distance_us = max(predicted_us, self._predict_distance_us(line))
         request = Period(min(sent_us + distance_us, line.at_us), line.at_us)
         self._latency_us = request.length_us if line.kind == "ok" else 0
         if line.kind == "ok":

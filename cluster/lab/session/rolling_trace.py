@@ -14,6 +14,7 @@ from typing import Final, Protocol, runtime_checkable
 
 import msgspec
 
+from cluster.commands.places import NO_PLACES
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import (
@@ -25,6 +26,7 @@ from cluster.telemetry.events import (
     FreezeChanged,
     MembershipReported,
     NodeAdded,
+    PlacesChanged,
     ProcessChanged,
     TelemetryLost,
 )
@@ -45,6 +47,7 @@ _TracedEvent = (
     | FreezeChanged
     | MembershipReported
     | NodeAdded
+    | PlacesChanged
     | ProcessChanged
     | TelemetryLost
 )
@@ -191,7 +194,7 @@ def _size_of(segment: Segment) -> int:
 
 
 def _describe_state(view: ClusterView) -> tuple[Event, ...]:
-    """Return the events that recreate the lab's process states, faults and violations in a new trace."""
+    """Return the events that recreate the lab's process states, places, faults and violations in a new trace."""
     assert view.lab is not None, "a session begins with `LabOpened`"
     events: list[Event] = [active.fault for active in view.faults.values()]
     for node in view.nodes.values():
@@ -201,6 +204,8 @@ def _describe_state(view: ClusterView) -> tuple[Event, ...]:
     events += view.checks.values()
     if view.group is not None:
         events.append(view.group)
+    if view.places != NO_PLACES:
+        events.append(PlacesChanged(view.lab.at_us, view.places, "start"))
     if view.frozen:
         events.append(FreezeChanged(view.now_us, frozen=True))
     return tuple(events)

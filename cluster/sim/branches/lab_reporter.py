@@ -57,11 +57,10 @@ class LabReporter:
         if world.now < self._report_due_us:
             return
         self._report_due_us = world.now + report_interval_us(len(world.hosts))
-        tuning = Tuning.from_policy(world.policy)
         for host in world.hosts.values():
             if host.replica is None or host.paused:
                 continue
-            log = HeartbeatLog(tuning)
+            log = HeartbeatLog(Tuning.from_policy(world.places.policy_of(host.node, world.policy)))
             for update in self._unreported_updates.pop(host.node, ()):
                 log.record(update.arrivals, update.now_us)
             now = host.node_time_us()

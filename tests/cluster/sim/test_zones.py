@@ -180,3 +180,8 @@ def test_bug_is_caught_in_three_regions_and_its_repro_replays():
     repro = decode_repro(encode_repro(build_repro(failure)), "repro.json")
     assert repro.setup.zones.names == ("us", "eu", "ap")
     assert replay(repro)[1]
+
+
+def test_moving_the_clients_is_not_slow():
+    report = measure_service("clients in ap\nat 0 transfer eu\nat 8 clients in eu", since_s=5, until_s=12)
+    assert (report.outage_count, report.slow_us) == (0, 0)
