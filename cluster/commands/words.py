@@ -127,9 +127,11 @@ def did_you_mean(text: str, choices: Iterable[str]) -> str:
     """Return a " (did you mean …?)" suffix with the name in `choices` that is closest to `text`, or ""."""
     known = {name.lower(): name for name in choices if name}  # "" stands for an omitted value
     role = _ROLE_SYNONYMS.get(text.lower(), "")
-    close = (
-        [role] if role.partition(".")[0] in known else difflib.get_close_matches(text.lower(), known, n=1, cutoff=0.5)
-    )
+    # difflib finds "us" as close to "ue" as "eu" is.
+    close = [name for name in known if len(name) == 2 and name == text.lower()[::-1]]
+    if role.partition(".")[0] in known:
+        close = [role]
+    close = close or difflib.get_close_matches(text.lower(), known, n=1, cutoff=0.5)
     if not close:  # a short prefix of a long name scores too low for difflib
         prefixed = [name for name in known if text and name.startswith(text.lower())]
         close = prefixed if len(prefixed) == 1 else []

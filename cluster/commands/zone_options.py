@@ -36,7 +36,7 @@ _DEFAULT_VOTER_COUNT: Final = 5
 # Words that can stand where a target can, so that a zone with such a name would be ambiguous.
 _RESERVED_NAMES: Final = frozenset(
     {
-        *("a", "after", "and", "at", "by", "for", "from", "in", "no", "not", "on", "once", "with", "within"),
+        *("after", "and", "at", "by", "for", "from", "in", "no", "not", "on", "once", "with", "within"),
         *("bridge", "ring", "fail", "full", "hang", "slow", "client", "clients", "learner", "rtt", "zones"),
         *NODE_STATES,
         *CLUSTER_CONDITIONS,

@@ -118,7 +118,8 @@ def _parse_every(line: Line) -> Repeat:
 def _parse_expect(line: Line) -> Expect:
     """Parse `[no] leader|writes` or `TARGETS [not] STATE`, followed by `within 2s` or `for 5s`."""
     absent = bool(line.words) and line.words[0].key == "no"
-    if absent or (line.words and line.words[0].key == "a"):
+    has_article = bool(line.words) and line.words[0].key == "a" and "a" not in line.dialect.zones.names
+    if absent or has_article:
         line.words.pop(0)
     first = line.take(_EXPECTED_CONDITION)
     is_whole_condition = not line.words or line.words[0].key in _DURATION_WORDS

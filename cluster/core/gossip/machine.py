@@ -84,9 +84,7 @@ class Gossip:
         if datagram_bytes_max is None:
             datagram_bytes_max = DATAGRAM_BYTES_MAX + max(0, nodes_max - NODES_MAX) * DIGEST_BYTES_MAX
         self._mtu_bytes_max = datagram_bytes_max - nodes_max * DIGEST_BYTES_MAX - ENVELOPE_BYTES_MAX
-        assert policy.mtu_bytes <= self._mtu_bytes_max, (
-            "deltas and digests share a datagram"
-        )
+        assert policy.mtu_bytes <= self._mtu_bytes_max, "deltas and digests share a datagram"
         self._nodes_max = nodes_max
         self._is_closed = is_closed
         self.node = node

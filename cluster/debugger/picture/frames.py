@@ -12,6 +12,7 @@ from cluster.commands import Command, model, parse
 from cluster.commands.dialect import LAB, USER_NODE_LAB
 from cluster.commands.roster import Pair, Roster
 from cluster.commands.verbs import display_command
+from cluster.commands.zones import NO_ZONES, Zones
 from cluster.core.errors import UsageError
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.ready import MembershipChanged
@@ -100,6 +101,7 @@ class Frame(msgspec.Struct, frozen=True, kw_only=True):
     contents: dict[tuple[int, int], str] = {}
     quorum: Quorum | None = None
     server_names: Mapping[NodeId, str] = {}
+    zones: Zones = NO_ZONES
 
     def name_of(self, node: NodeId) -> str:
         return self.server_names.get(node, node)
@@ -149,6 +151,7 @@ class Film:
         return Frame(
             focus=clip.focus,
             server_names=clip.footage.trace.protocols.server_names,
+            zones=clip.footage.trace.places_at(step).zones,
             screen_s=screen_s,
             step=step,
             at_us=at_us,

@@ -100,6 +100,7 @@ def test_command_is_stored_without_its_lab_and_shown_as_typed(text, resolved):
     [
         ("crash uk", "a zone (us, eu, ap)"),
         ("put x 1 from mars", "unknown zone 'mars': the zones are us, eu and ap"),
+        ("transfer ue", "did you mean 'eu'?"),
         ("rtt us us 5ms", "us is named twice"),
         ("rtt us eu", "expected a round trip"),
         ("set election-timeout 0s at eu", "expected a duration between 1ms and 30min"),
@@ -140,3 +141,8 @@ def test_set_option_takes_every_setting():
     raft = with_tuning(Policy(), changes).raft
     assert (raft.election_min_us, raft.election_max_us, raft.heartbeat_us) == (1_000_000, 3_000_000, 200_000)
     assert not raft.pre_vote
+
+
+def test_zone_can_be_named_like_the_article_of_an_expectation():
+    dialect = zoned_dialect(parse_zones("a=n1,n2 b=n3 rtt=5ms"))
+    assert parse("expect a down for 1s", dialect).targets == ("zone:a",)

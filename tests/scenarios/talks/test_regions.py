@@ -7,7 +7,7 @@ import pytest
 from cluster.core.errors import UsageError
 from scenarios.talks.live import open_performance
 from scenarios.talks.loading import load_talk
-from tests.scenarios.talks.test_raft_safety import rehearse
+from tests.scenarios.talks.test_raft_safety import draw_end, rehearse
 
 
 def write_talk(tmp_path, head, *steps):
@@ -53,3 +53,9 @@ def test_each_part_of_a_live_talk_starts_with_the_talks_round_trips(tmp_path):
         return [scene.cluster.zones.round_trip_us("us", "eu") for scene in scenes]
 
     assert asyncio.run(read_round_trips()) == [5_000, 80_000]
+
+
+def test_picture_names_the_zone_of_each_node():
+    scene = next(iter(rehearse(load_talk("regions")).values()))[1]
+    picture = str(draw_end(scene))
+    assert [picture.count(f"({zone})") for zone in ("us", "eu", "ap")] == [2, 2, 1]

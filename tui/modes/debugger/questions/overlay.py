@@ -61,7 +61,7 @@ class QuestionScreen(Overlay):
         elif dialog.menu is not None:
             rows = self._render_menu(dialog.menu, width, height)
         else:
-            rows = [(Span("Looking for the fault …", "dim"),)]
+            rows = [(Span("Looking for questions …", "dim"),)]
         return fit(rows, width, ROWS_MAX, ascii=ui.ascii)
 
     def _render_menu(self, menu: Menu, width: int, height: int) -> list[Row]:

@@ -56,7 +56,10 @@ def describe_node(frame: Frame, node: PicturedNode) -> Node:
         left = node.timer_us // MS
         notes.append(Label((f"timeout in {left:>3} ms", f"{left:>3} ms left", f"{left} ms", str(left)), "dim"))
     role = label_role(glyph, words, state)
-    return Node(node.node, frame.name_of(node.node), state, role, node.term, tuple(notes), timer, has_heavy_timer=True)
+    name = frame.name_of(node.node)
+    if zone := frame.zones.zone_of(node.node):
+        name += f" ({zone})"
+    return Node(node.node, name, state, role, node.term, tuple(notes), timer, has_heavy_timer=True)
 
 
 def display_state(frame: Frame, node: PicturedNode) -> str:
