@@ -78,7 +78,7 @@ def test_display_command_replaces_only_the_verb(stored: str, shown: str) -> None
     ("typed", "offers"),
     [
         ("par", ["partition"]),
-        ("c", ["crash"]),
+        ("c", ["crash", "clients"]),
         ("cu", ["cut"]),
         ("ki", ["kill"]),
         ("resume n", ["resume n1", "resume n2", "resume n3"]),

@@ -54,7 +54,7 @@ def test_every_shipped_caption_has_an_expectation(name):
         ('peer = "n6"', "peer: the lab has no node 'n6'"),
         ('do = ["drop RequestVote"]', "do .*needs `simulated = true`"),
         ("set = { pre_vote = false }", "set: only the first step of a part"),
-        ('part = "P"\nset = { foo = 1 }', "set: unknown setting 'foo'.*fanout.*election_min_us.*snapshot_every"),
+        ('part = "P"\nset = { foo = 1 }', "set: unknown setting 'foo'.*fanout.*election-min.*snapshot_every"),
         ('part = "P"\nset = { snapshot_every = true }', "set: invalid value 'on' for snapshot_every"),
         ('id = "A"', "id: expected a word that no other step"),
     ],

@@ -179,7 +179,7 @@ def test_only_a_first_drill_is_limited_to_small_incidents(monkeypatch):
 def test_cause_option_is_rejected_where_it_cannot_apply():
     with pytest.raises(UsageError, match="requires the SLUG"):
         choose(cause="key_per_attempt")
-    with pytest.raises(UsageError, match="cannot be combined with --lab"):
+    with pytest.raises(UsageError, match="--lab takes only --cause regions"):
         choose(cause="random", lab=True)
 
 
