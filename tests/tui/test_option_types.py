@@ -47,5 +47,9 @@ def test_set_option_is_repeatable_and_canonical():
     assert context.params["tuning"] == (("fanout", "2"), ("interval", "500ms"))
     with pytest.raises(click.BadParameter):
         command.make_context("x", ["--set", "fanout=0"])
-    offers = [command.params[0].shell_complete(context, typed) for typed in ("f", "detector=c")]
-    assert [[item.value for item in items] for items in offers] == [["fanout="], ["detector=cassandra"]]
+    offers = [command.params[0].shell_complete(context, typed) for typed in ("fa", "election-t", "detector=c")]
+    assert [[item.value for item in items] for items in offers] == [
+        ["fanout="],
+        ["election-timeout="],
+        ["detector=cassandra"],
+    ]

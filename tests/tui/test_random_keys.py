@@ -243,7 +243,7 @@ async def test_random_keys_strike_what_is_highlighted_and_escape_leads_home(rand
 
 
 async def test_a_key_that_strikes_another_node_is_caught(random_user, monkeypatch):
-    monkeypatch.setattr(key_commands, "target_nodes", lambda view, ui: ("n1",))
+    monkeypatch.setattr(key_commands, "format_target", lambda view, ui: "n1")
     async with random_user("large", SIZES[0], 0) as user:
         with pytest.raises(AssertionError, match="crash n1 strikes other nodes"):
             await user.press("down", "x")

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Sequence
 from types import SimpleNamespace
 
+from cluster.commands.zones import NO_ZONES
 from cluster.debugger.built_in.recorded_run import RecordedRun
 from cluster.debugger.debugger import CommandResult
 from tests.cluster.telemetry.sample_events import opened
@@ -18,7 +19,7 @@ class FrozenDebugger:
         self.step = 0
         self.held = ()
         self.disconnect_reason = ""
-        self.view = SimpleNamespace(frozen=True, freeze_duration_us=0)
+        self.view = SimpleNamespace(frozen=True, freeze_duration_us=0, zones=NO_ZONES)
 
     async def execute_live(self, line: str) -> CommandResult:
         return CommandResult(step=0, at_us=0, branch="a", text=(f"{line}: done",))
