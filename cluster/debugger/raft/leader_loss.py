@@ -60,6 +60,8 @@ def explain_lost_leader(trace: RunTrace, term: LeaderTerm, step: int) -> Cause:
     timeout = next(filter(_starts_campaign, iter_process_history(trace, candidacy)), None)
     if timeout is None:
         return Cause()
+    if timeout.step < term.elected.step:
+        return _explain_overlapping_campaign(trace, term, timeout)
     # With PreVote, a campaign begins a new term only if a majority has lost the leader.
     voters = list_voters(trace, term.leader, candidacy.step)
     followers = [voter for voter in voters if voter != term.leader]
@@ -73,6 +75,15 @@ def explain_lost_leader(trace: RunTrace, term: LeaderTerm, step: int) -> Cause:
         cause = cause.within(f"{timeout.node} began a newer term without a pre-vote when it lost {term.leader}: ")
         return cause.then(f". {timeout.node} skips the pre-vote because of ", setting)
     return cause
+
+
+def _explain_overlapping_campaign(trace: RunTrace, term: LeaderTerm, timeout: Turn) -> Cause:
+    """Explain a campaign that began before `term` had its leader, so that no heartbeat of that leader was missed."""
+    cause = Cause(f"{timeout.node} had started its own election before {term.leader} won")
+    previous = find_newest_term(trace, timeout.step)
+    if previous is None:
+        return cause
+    return cause.then(". The previous leader was lost because ", explain_lost_leader(trace, previous, timeout.step))
 
 
 def _starts_campaign(turn: Turn) -> bool:

@@ -6,11 +6,12 @@ from collections import defaultdict
 import pytest
 from msgspec.structs import replace
 
+from cluster.core.types import SECOND
 from cluster.debugger import blockers
 from cluster.debugger.answers.hindrances import Conditions
 from tests.audits.runs import generate_run
 from tests.audits.why.audit import ask, audit, format_report, judge_run
-from tests.audits.why.events import KINDS
+from tests.audits.why.events import KINDS, list_events
 
 pytestmark = pytest.mark.exhaustive
 
@@ -101,6 +102,16 @@ def test_conclusions_about_zones_and_settings_are_right():
     assert any("'set " in judgement.conclusion for judgement in found)
     assert any("round trip" in judgement.conclusion for judgement in found)
     assert right_share(found) == 1, format_report(found)
+
+
+def test_campaign_that_began_before_an_election_is_not_blamed_on_the_winner():
+    """n3 times out while the votes for n1 are still crossing the regions."""
+    run = generate_run(82_030, with_places=True)
+    [step_down] = [event for event in list_events(run, run.rerun(run.faults), "step-down") if event.at_us < 4 * SECOND]
+    assert ask(run, step_down).conclusion.endswith(
+        "n3 had started its own election before n1 won. "
+        "The previous leader was lost because n4 was down (fault #1) and silent for 1.1 s."
+    )
 
 
 def judge_uncommitted_entry(seed, ask=ask):
