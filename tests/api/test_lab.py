@@ -28,9 +28,10 @@ async def test_zones_place_requests_and_have_latencies():
     async with faultline.Lab(zones="us=n1,n2 eu=n3 rtt=40ms", profile="wan", rate=20) as lab:
         assert lab.zones == {"us": ("n1", "n2"), "eu": ("n3",)}
         await lab.run("transfer us")
+        # If n3 was the leader, it rejects reads only once it follows the new one. A replicated write proves that.
         await lab.put("leader", "us")
         while await lab.get("leader", mode="serializable", at="eu") is None:
-            pass  # if n3 led before, it keeps reads waiting until it learns of its successor
+            pass
         async with lab.fault("isolate eu"):
             await lab.put("origin", "sent from eu")
             assert await lab.get("origin", zone="us") == "sent from eu"

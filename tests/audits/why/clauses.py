@@ -258,6 +258,19 @@ def _timed_out_first(records, node):
     return not any(since.step < turn.step < own.step and turn.node != node for turn in timeouts)
 
 
+@checks(r"(n\d) had started its own election before (n\d) won")
+def _campaigned_before_election(records, node, winner):
+    timeouts = [turn.step for turn in records.list_timeouts() if turn.node == node]
+    for elected in records.list_role_changes(winner, after="leader"):
+        won_term = records.value(winner, "term", elected.step)
+        for candidacy in records.list_role_changes(node, after="candidate"):
+            is_newer = records.value(node, "term", candidacy.step) > won_term
+            started = [step for step in timeouts if step <= candidacy.step]
+            if is_newer and started and started[-1] < elected.step:
+                return True
+    return False
+
+
 @checks(r"(n\d) lost (?:because|after)")
 def _lost(records, node):
     return any(

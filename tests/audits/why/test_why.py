@@ -11,6 +11,7 @@ from cluster.debugger import blockers
 from cluster.debugger.answers.hindrances import Conditions
 from tests.audits.runs import generate_run
 from tests.audits.why.audit import ask, audit, format_report, judge_run
+from tests.audits.why.clauses import find_false_clauses
 from tests.audits.why.events import KINDS, list_events
 
 pytestmark = pytest.mark.exhaustive
@@ -108,10 +109,15 @@ def test_campaign_that_began_before_an_election_is_not_blamed_on_the_winner():
     """n3 times out while the votes for n1 are still crossing the regions."""
     run = generate_run(82_030, with_places=True)
     [step_down] = [event for event in list_events(run, run.rerun(run.faults), "step-down") if event.at_us < 4 * SECOND]
-    assert ask(run, step_down).conclusion.endswith(
+    answer = ask(run, step_down)
+    assert answer.conclusion.endswith(
         "n3 had started its own election before n1 won. "
         "The previous leader was lost because n4 was down (fault #1) and silent for 1.1 s."
     )
+    assert find_false_clauses(run, answer) == []
+    blame_voter = reword("n3 had started", "n2 had started")
+    errors = find_false_clauses(run, blame_voter(run, step_down))
+    assert errors == ["false clause: n2 had started its own election before n1 won"]
 
 
 def judge_uncommitted_entry(seed, ask=ask):
