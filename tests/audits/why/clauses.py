@@ -263,10 +263,13 @@ def _campaigned_before_election(records, node, winner):
     timeouts = [turn.step for turn in records.list_timeouts() if turn.node == node]
     for elected in records.list_role_changes(winner, after="leader"):
         won_term = records.value(winner, "term", elected.step)
-        for candidacy in records.list_role_changes(node, after="candidate"):
-            is_newer = records.value(node, "term", candidacy.step) > won_term
+        for candidacy in records.turns:
+            requests = [sent.message for sent in candidacy.sent if isinstance(sent.message, RequestVote)]
+            is_newer = any(request.term > won_term and not request.pre for request in requests)
+            if candidacy.node != node or not is_newer:
+                continue
             started = [step for step in timeouts if step <= candidacy.step]
-            if is_newer and started and started[-1] < elected.step:
+            if started and started[-1] < elected.step:
                 return True
     return False
 
