@@ -5,7 +5,7 @@ from collections.abc import Callable
 from statistics import median_low
 from typing import Final, NamedTuple
 
-from cluster.commands.zones import NO_ZONES
+from cluster.commands.zones import NO_ZONES, Zones
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.event_types.service_report import ZoneService
 from cluster.telemetry.events import Event, LabOpened, MembershipReported, PlacesChanged
@@ -17,6 +17,8 @@ _SAMPLES_MAX: Final = 7
 _SAMPLE_AGE_MAX_US: Final[Micros] = 10 * SECOND
 # All latencies of a run are counted in buckets of this width, which bounds their memory.
 _BUCKET_US: Final[Micros] = 100
+# A request is recorded within seconds, in which the zones change far less often than this.
+_PAST_ZONES_MAX: Final = 64
 
 
 class _Sample(NamedTuple):
@@ -33,13 +35,30 @@ class _ZoneRecord:
         self.unserved_since_us: Micros | None = None
         self.failed_us: Micros = 0
 
-    def forget_latencies(self) -> None:
-        self.writes.clear()
-        self.reads.clear()
+    def add(self, line: HistoryLine, client: int, invoked_us: Micros | None) -> None:
+        self.clients.add(client)
+        if line.kind == "invoke":
+            if self.unserved_since_us is None:
+                self.unserved_since_us = line.at_us
+            return
+        if not _is_served(line):
+            self.failed_us = line.at_us
+            return
+        self.unserved_since_us = None
+        if line.node != self.node:  # this request has also searched for the new leader
+            self.node = line.node
+            self.writes.clear()
+            self.reads.clear()
+        elif invoked_us is not None:
+            samples = self.reads if line.f == "read" else self.writes
+            samples.append(_Sample(line.at_us, line.at_us - invoked_us))
 
 
 class ZoneMeter:
     """Feed it the lab's events, and the history in time order. It does nothing in a cluster without zones.
+
+    A request belongs to the zone from which it was sent. A live lab's history lags behind its events, so the client
+    may have moved since.
 
     `find_client` returns the number of the client that owns a process of the history.
     """
@@ -47,6 +66,7 @@ class ZoneMeter:
     def __init__(self, find_client: Callable[[int], int]) -> None:
         self._find_client = find_client
         self._zones = NO_ZONES
+        self._past_zones = deque[tuple[Micros, Zones]](maxlen=_PAST_ZONES_MAX)  # each with the time of its end
         self._voters: tuple[NodeId, ...] = ()
         self._leader: NodeId = ""  # the node that served the latest request
         self._invoked_us: dict[int, Micros] = {}  # by process
@@ -60,6 +80,8 @@ class ZoneMeter:
         elif isinstance(event, MembershipReported):
             self._voters = event.membership.voters
         elif isinstance(event, PlacesChanged) and event.places.zones != self._zones:
+            if self._zones:
+                self._past_zones.append((event.at_us, self._zones))
             self._zones = event.places.zones
             self._records = {name: _ZoneRecord() for name in self._zones.client_zones}
 
@@ -80,29 +102,26 @@ class ZoneMeter:
         if not self._zones:
             return
         client = self._find_client(line.process)
-        zone = self._zones.zone_of_client(client)
-        record = self._records[zone]
-        record.clients.add(client)
         if line.kind == "invoke":
             self._invoked_us[line.process] = line.at_us
-            if record.unserved_since_us is None:
-                record.unserved_since_us = line.at_us
-            return
-        invoked_us = self._invoked_us.pop(line.process, None)
-        if not _is_served(line):
-            record.failed_us = line.at_us
-            return
-        record.unserved_since_us = None
-        self._leader = line.node
-        if invoked_us is not None:
-            buckets = self._run_reads[zone] if line.f == "read" else self._run_writes[zone]
-            buckets[(line.at_us - invoked_us) // _BUCKET_US] += 1
-        if line.node != record.node:  # this request has also searched for the new leader
-            record.node = line.node
-            record.forget_latencies()
-        elif invoked_us is not None:
-            samples = record.reads if line.f == "read" else record.writes
-            samples.append(_Sample(line.at_us, line.at_us - invoked_us))
+            invoked_us: Micros | None = line.at_us
+        else:
+            invoked_us = self._invoked_us.pop(line.process, None)
+        sent_us = line.at_us if invoked_us is None else invoked_us
+        zone = self._find_zones(sent_us).zone_of_client(client)
+        if _is_served(line):
+            self._leader = line.node
+            if invoked_us is not None:
+                buckets = self._run_reads[zone] if line.f == "read" else self._run_writes[zone]
+                buckets[(line.at_us - invoked_us) // _BUCKET_US] += 1
+        if zone == self._zones.zone_of_client(client):
+            self._records[zone].add(line, client, invoked_us)
+
+    def _find_zones(self, at_us: Micros) -> Zones:
+        for until_us, zones in self._past_zones:
+            if at_us < until_us:
+                return zones
+        return self._zones
 
     def measure(self, now_us: Micros) -> tuple[ZoneService, ...]:
         return tuple(self._measure_zone(name, record, now_us) for name, record in self._records.items())

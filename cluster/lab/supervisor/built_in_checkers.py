@@ -17,7 +17,7 @@ from cluster.core.types import MS, SECOND, Micros, is_node_id
 from cluster.lab.supervisor.checkers import Checkers, Publish
 from cluster.telemetry.control import AckedWritesResult, HistoryBatch
 from cluster.telemetry.event_types.violations import ViolationDetail
-from cluster.telemetry.events import AckedWritesVerified, Event, ProcessChanged
+from cluster.telemetry.events import AckedWritesVerified, Event, PlacesChanged, ProcessChanged
 from cluster.telemetry.history.history_line import RESET_OPERATION, SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.history.hot_keys import hot_key_unused_from
 from cluster.text.phrases import format_count
@@ -81,7 +81,10 @@ class BuiltInCheckers(Checkers):
 
     def handle_event(self, event: Event) -> None:
         """Feed an event to the invariant monitors."""
-        self.stats.service.zones.handle_event(event)
+        if isinstance(event, PlacesChanged):  # the meter compares its time with those of the history
+            self.stats.service.zones.handle_event(replace(event, at_us=self._to_lab_time(event.at_us)))
+        else:
+            self.stats.service.zones.handle_event(event)
         if isinstance(event, ProcessChanged) and event.state == "down" and not is_node_id(event.node):
             self._client_exits.append(event)
         if self._monitors.feed(event):

@@ -13,7 +13,7 @@ from cluster.check.outages import Period, Service
 from cluster.check.service_reporter import ServiceReporter
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.event_types.service_report import Periods
-from cluster.telemetry.events import Event, OpsCounted
+from cluster.telemetry.events import Event, OpsCounted, PlacesChanged
 from cluster.telemetry.history.history_line import HistoryLine
 
 ToClock = Callable[[Micros], Micros]
@@ -114,6 +114,9 @@ def measure_history(
     """Feed a history and its events, in time order, to a new `reporter`. Pending requests wait until `end_us`."""
     busy: list[Period] = []
     for line in records:
+        if isinstance(line, PlacesChanged):  # the meter compares its time with those of the history
+            reporter.zones.handle_event(replace(line, at_us=to_clock(line.at_us)))
+            continue
         if not isinstance(line, HistoryLine):
             reporter.zones.handle_event(line)
             continue
