@@ -28,7 +28,7 @@ _EFFECT_TEXTS = {
     EffectKind.MEMBERS_CHANGED: "committed: {text}",
     EffectKind.WRITES_BACK: "writes commit again",
     EffectKind.REQUESTS_STALLED: "no request succeeds",
-    EffectKind.REQUESTS_BACK: "requests work again after {outages}",
+    EffectKind.REQUESTS_BACK: "{outages}, then requests work again",
     EffectKind.CLIENTS_STOPPED: "the clients stop after {outages}",
     EffectKind.RESPONSES_SLOW: "responses are slow for {duration}",
     EffectKind.ZONE_UNSERVED: "clients in {text} get no service",

@@ -230,7 +230,7 @@ FAULTS = {
     r"#{number} .* active for {_time}, {time} left(?:, by script)?": story.has_time_left,
     r"#{number} .* expired after {time}(?:, by script)?": story.lasted,
     r"{time} outage": story.had_outage,
-    r"(?:no request succeeded for a total of|requests work again after an outage of) {time}": zones.had_outage,
+    r"(?:no request succeeded for a total of|✗ an outage of) {time}(?:, then requests work again)?": zones.had_outage,
     r"no request from {zone} succeeded for {time}": zones.was_unserved,
     r"{zone} unserved for {time}": zones.was_unserved,
     r"nothing was committed for a total of {time}": story.had_outage,

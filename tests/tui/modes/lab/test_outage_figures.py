@@ -1,5 +1,7 @@
 """The headless report, the Faults screen and EVENTS give one figure for an outage, and tell slow from stopped."""
 
+import pytest
+
 from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
 from cluster.core.types import MS
 from cluster.lab.supervisor.built_in_checkers import BuiltInCheckers
@@ -71,7 +73,7 @@ class Run:
 
 def test_pause_has_one_figure_and_is_drawn_where_it_happened():
     run = Run().write(10, until_ms=2_200).begin("pause n1").write(870).end().write(10, until_ms=4_500)
-    assert run.figures() == ("870 ms", "870 ms outage", ["requests work again after an outage of 870 ms"])
+    assert run.figures() == ("870 ms", "870 ms outage", ["an outage of 870 ms, then requests work again"])
     drawn = [each.began_us // MS for each in run.view().impact.intervals if each.level is Level.OUTAGE]
     assert drawn == [2_000, 2_500, 3_000]
 
@@ -91,7 +93,7 @@ def test_repeated_outages_share_a_line():
     assert run.figures() == (
         "2 outages, 450 ms in all, the longest 300 ms",
         "450 ms outage",
-        ["requests work again after 2 outages, 450 ms in all"],
+        ["2 outages, 450 ms in all, then requests work again"],
     )
 
 
@@ -115,7 +117,7 @@ def test_hiccup_is_not_blamed_on_a_fault_that_ended_long_ago():
     run = Run().begin("skew n1").write(10, until_ms=4_000).end().write(10, until_ms=9_000)
     run.write(150).write(10, until_ms=11_000)
     assert run.figures() == ("150 ms", "no outage", [])
-    assert read(run.view())[-1][1:] == ["requests work again after an outage of 150 ms"]
+    assert read(run.view())[-1][1:] == ["an outage of 150 ms, then requests work again"]
 
 
 def test_narrow_pane_shows_the_election_the_suspicion_and_the_outage():
@@ -126,6 +128,17 @@ def test_narrow_pane_shows_the_election_the_suspicion_and_the_outage():
     assert "n2 becomes leader" in text
     assert "n2 n3 suspect n1" in text
     assert "outage: 1.0 s" in text
+
+
+@pytest.mark.parametrize(
+    ("height", "expected"), [(3, "✗ outage: 1.0 s"), (12, "an outage of 1.0 s, then requests work again")]
+)
+def test_outage_that_has_ended_has_the_style_of_harm(height, expected):
+    run = Run().begin("pause n1")
+    run.events += [elect(2_200, "n2", 2), *(suspect(2_400, observer, "n1") for observer in ("n2", "n3"))]
+    rows = story.rows(run.write(1_000).write(10, until_ms=4_000).view(), UiState(), 78, height)
+    assert [(span.text, span.style) for row in rows for span in row if "outage" in span.text] == [(expected, "bad")]
+    assert "✓" not in joined_text(rows)
 
 
 def test_outage_that_begins_just_before_its_fault_is_not_split():

@@ -59,7 +59,7 @@ _LOOKS = {
     EffectKind.CLEARED: ("φ", "good", _USEFUL),
     EffectKind.RUMOUR_ARRIVED: ("◉", "good", _MAJOR),
     EffectKind.REQUESTS_STALLED: ("✗", "bad", _MAJOR),
-    EffectKind.REQUESTS_BACK: ("✓", "good", _MAJOR),
+    EffectKind.REQUESTS_BACK: ("✗", "bad", _MAJOR),  # the line reports the outage's length, which is the harm
     EffectKind.CLIENTS_STOPPED: ("✗", "bad", _MAJOR),
     EffectKind.ZONE_UNSERVED: ("✗", "bad", _MAJOR),
     EffectKind.ZONE_SERVED: ("✓", "good", _MAJOR),
@@ -234,6 +234,8 @@ def _omit_implied(effects: list[Effect]) -> list[Effect]:
 
 def _build_line(view: ClusterView, entry: Entry, effect: Effect, similar: Sequence[Effect]) -> _Line:
     glyph, style, rank = _LOOKS[effect.kind]
+    if effect.kind is EffectKind.REQUESTS_BACK and not effect.duration_us:  # an old recording has only the recovery
+        glyph, style = "✓", "good"
     is_suspicion = effect.subjects and effect.kind is not EffectKind.CLEARED
     if is_suspicion and any(len(other.nodes) > len(effect.nodes) for other in similar):
         style = "dim"  # a minority's view of a partition
