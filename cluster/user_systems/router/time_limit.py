@@ -4,6 +4,7 @@ The limit is CPU time, so that a busy machine does not fail a correct function. 
 there is also a longer limit on real time. That time is counted in ticks, and a suspended process misses its ticks.
 """
 
+import gc
 import signal
 import sys
 import threading
@@ -52,11 +53,16 @@ def _call_with_alarm[Result](function: Callable[[], Result], cpu_limit_s: float)
 
     outer_delay_s, outer_interval_s = signal.setitimer(signal.ITIMER_REAL, 0)
     outer_handler = signal.signal(signal.SIGALRM, tick)
+    # A collection scans the whole heap, which is not the function's work, and its callbacks swallow exceptions.
+    was_collecting = gc.isenabled()
+    gc.disable()
     try:
         signal.setitimer(signal.ITIMER_REAL, _TICK_S, _TICK_S)
         return function()
     finally:
         signal.setitimer(signal.ITIMER_REAL, 0)
+        if was_collecting:
+            gc.enable()
         signal.signal(signal.SIGALRM, outer_handler)
         if outer_delay_s:  # a caller of the Python API has its own alarm, such as that of pytest-timeout
             delay_s = max(outer_delay_s - (time.monotonic() - began_s), 1e-6)

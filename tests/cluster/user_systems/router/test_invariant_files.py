@@ -1,5 +1,6 @@
 """The user's invariants: missing keys, what counts as checked, time limits, and which files are loaded."""
 
+import gc
 import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -126,6 +127,12 @@ def test_time_without_the_cpu_does_not_count_and_the_callers_alarm_stays(monkeyp
         assert signal.getsignal(signal.SIGALRM) is handler
     finally:
         signal.setitimer(signal.ITIMER_REAL, *outer)
+
+
+def test_garbage_collection_is_not_charged_to_the_function():
+    assert gc.isenabled()
+    assert call_with_limit(gc.isenabled, 5) is False
+    assert gc.isenabled()
 
 
 def test_file_imports_its_current_neighbor(check, tmp_path, monkeypatch):
