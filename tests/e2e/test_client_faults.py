@@ -135,19 +135,26 @@ async def test_blackhole_on_macos_blocks_data_and_names_its_limit(labs):
 async def test_lost_reply_makes_a_retried_incr_count_twice(write_file):
     import redis
 
+    timeouts = []
+
+    class RecordingBackoff(redis.backoff.NoBackoff):
+        def compute(self, failures):
+            timeouts.append(failures)
+            return 0
+
     async with faultline.Lab(servers=write_file(ONE_REDIS)) as lab:
         db = lab.endpoints["db"]
-        retry = redis.retry.Retry(redis.backoff.NoBackoff(), -1)
+        retry = redis.retry.Retry(RecordingBackoff(), -1)
         with (
             redis.Redis(db.host, db.port) as observer,
             redis.Redis(db.host, db.proxy_ports["client"], socket_timeout=0.5, retry=retry) as client,
         ):
             client.ping()
-            connections = observer.info("stats")["total_connections_received"]
+            timeouts.clear()
             async with lab.fault("partition db > client"):
                 increment = asyncio.create_task(asyncio.to_thread(client.incr, "n"))
-                # The client reconnects after its timeout.
-                await poll_until(lambda: observer.info("stats")["total_connections_received"] > connections)
+                # The server has applied the request, and the client has given up waiting for the reply.
+                await poll_until(lambda: observer.get("n") and timeouts)
             assert await increment == int(observer.get("n")) >= 2
 
 
