@@ -521,8 +521,12 @@ class FaultlineApp(App[None]):
         return [pane for pane in panes if name in ("", pane.pane) and pane.display and pane.region.area]
 
     def request_quit(self) -> None:
-        """Quit. If quitting would stop a lab or an incident run, ask for confirmation first."""
+        """Quit. If quitting would stop a lab, an incident run or sharing, ask for confirmation first."""
         self._quit_handler.request_quit()
+
+    async def action_quit(self) -> None:
+        """Handle ctrl+q, which Textual would let quit without confirmation."""
+        self.request_quit()
 
     def action_help_quit(self) -> None:
         """Handle ctrl+c on any screen: copy the selected text if there is any, otherwise quit."""

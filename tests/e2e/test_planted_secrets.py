@@ -357,6 +357,8 @@ async def test_viewer_of_a_shared_lab_receives_no_part_of_a_secret(user, termina
         terminal.type_line(f":{SEND}")
         await viewer.wait_for_text(" to n0")
         terminal.press("C-q")
+        terminal.until("Sharing will end")
+        terminal.press("y")
         await viewer.wait_for_close()
     terminal.wait_for_exit()
     (user.out / "received.txt").write_text("\n".join(viewer.received))

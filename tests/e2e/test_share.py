@@ -45,12 +45,18 @@ def start_shared(terminal: Terminal, runtime: Path, *arguments: str) -> str:
     return re.findall(LINK, terminal.until(LINK))[0]
 
 
+def quit_shared(terminal: Terminal) -> None:
+    terminal.press("C-q")
+    terminal.until("Sharing will end")
+    terminal.press("y")
+
+
 async def watch_until_quit(terminal: Terminal, url: str, text: str) -> None:
     async with connect(url) as client:
         await client.wait_for_text(text)
         terminal.press("Enter")
         terminal.until(gone=LINK)
-        terminal.press("C-q")
+        quit_shared(terminal)
         assert await client.wait_for_close() == CloseCode.ENDED
     assert not any(urlsplit(url).fragment in message for message in client.received)
     assert url in terminal.wait_for_exit()  # it was also printed
@@ -131,7 +137,7 @@ async def test_installed_wheel_serves_the_page(
     async with open_browser() as browser:
         page = await browser.open(re.findall(LINK, terminal.until(LINK))[0])
         await wait_for_text(page, "✓ QUORUM  1 of 1")
-        terminal.press("C-q")
+        quit_shared(terminal)
         await wait_for_state(page, "ended")
     assert browser.problems == []
     terminal.wait_for_exit()

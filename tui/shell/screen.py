@@ -41,7 +41,7 @@ WIDE_SIZE = (160, 45)  # from this size, the `WIDE_ONLY` panes are shown too
 NARRATION_HEIGHT = 2
 HEADING_MARGIN_WIDTH = 6  # the cells of a pane's top border that the heading cannot use
 
-# The keys that Textual handles itself: unconditional quit, and the command palette.
+# The keys that Textual handles itself: quit, and the command palette.
 TEXTUAL_KEYS = frozenset({"ctrl+q", "ctrl+p"})
 
 

@@ -10,17 +10,20 @@ import pytest
 from playwright.async_api import expect
 from textual.pilot import Pilot
 
+from cluster.telemetry.event_types.traffic import PHASE_FAILED, PhaseChanged
 from scenarios.talks.loading import load_talk
 from scenarios.talks.recorded import RecordedPerformance, recording_path
 from tests.released.samples import FIFTH, unpacked
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy
+from tests.tui.shell.test_quitting import question
 from tests.tui.web.browser import TIMEOUT_MS, Browser, in_browser_loop
 from tests.tui.web.client import Client, connect
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.talk.controller import Presentation
 from tui.modes.talk.mode import TalkMode
+from tui.shell.menu import MenuEntry
 from tui.state import UiState
 from tui.terminal.snapshot import render_text
 from tui.web.host.mode import MirrorMode
@@ -32,6 +35,8 @@ from tui.web.settings import ShareSettings
 from tui.widgets.rows import RowPane
 
 pytestmark = pytest.mark.exhaustive
+
+ENTRY = MenuEntry("talks", "raft", "How Raft works", "", "faultline talk raft")
 
 
 class Host(NamedTuple):
@@ -51,11 +56,11 @@ class Host(NamedTuple):
 
 
 @asynccontextmanager
-async def shared_dashboard(state_dir: Path | None = None) -> AsyncIterator[Host]:
+async def shared_dashboard(state_dir: Path | None = None, *, has_lab: bool = True) -> AsyncIterator[Host]:
     async with serve(ShareSettings(), Limits(pending_s=600, ping_interval_s=600)) as links:
         mode = MirrorMode(links)
-        options = DashboardOptions([mode], state_dir=state_dir)
-        app = FaultlineApp(FakeSession(), healthy(), UiState(), dashboard_options=options)
+        options = DashboardOptions([mode], state_dir=state_dir, load_menu=lambda: [ENTRY])
+        app = FaultlineApp(FakeSession(), healthy(), UiState(has_lab=has_lab), dashboard_options=options)
         async with app.run_test(size=(80, 24), notifications=True) as pilot:
             await painted(pilot)
             yield Host(app, pilot, links, mode.link)
@@ -122,3 +127,32 @@ async def test_dialog_counts_viewers_and_revokes_after_confirmation() -> None:
         await host.press("r")
         assert host.link.url not in ("", old_url)
         assert host.link.url in text_of(host.app, "overlay")
+
+
+@pytest.mark.parametrize("key", ["q", "ctrl+c", "ctrl+q", "O"])
+async def test_host_is_asked_before_sharing_ends_even_if_no_lab_would_stop(key: str) -> None:
+    async with shared_dashboard(has_lab=False) as host, connect(host.link.url) as client:
+        await client.wait_for_text("1 viewer")
+        await host.press("escape", key)
+        if key == "O":
+            await asyncio.gather(*(worker.wait() for worker in host.app.workers if worker.name == "menu"))
+            await host.press("enter")
+        assert question(host.app) == "Sharing will end, and the link will stop working (1 viewer)."
+        assert not host.app._exit
+        await host.pilot.press("y")
+        await host.pilot.pause()
+        assert (host.app._exit, host.app.chosen_entry) == (True, ENTRY.command if key == "O" else "")
+
+
+async def test_host_is_not_asked_after_revoking_the_link() -> None:
+    async with shared_dashboard(has_lab=False) as host:
+        await host.press("x", "x", "escape")
+        host.app.request_quit()
+        assert host.app._exit
+
+
+async def test_run_that_has_failed_quits_without_confirmation() -> None:
+    async with shared_dashboard(has_lab=False) as host:
+        host.app.store.apply_events((PhaseChanged(host.app.store.view.latest_event_us, PHASE_FAILED),))
+        host.app.request_quit()
+        assert host.app._exit

@@ -7,10 +7,11 @@ the link.
 from pathlib import Path
 from typing import cast
 
+from cluster.telemetry.event_types.traffic import PHASE_FAILED
 from cluster.text.plaintext import mask_controls
 from tui.app import FaultlineApp
 from tui.shell.action import Action
-from tui.shell.controller import Context, Controller
+from tui.shell.controller import Context, Controller, QuitNotice
 from tui.shell.mode import Footer, Mode
 from tui.state import ModeState, UiState
 from tui.web.host.mirror import Mirror
@@ -57,6 +58,14 @@ class ShareController(Controller):
 
     def run_action(self, action: Action, key: str = "") -> None:
         self._dashboard.open("share", self._link)
+
+    def quit_notice(self) -> QuitNotice:
+        if not self._link.token:
+            return QuitNotice()
+        if self._store.ui.mode == "LIVE" and self._store.view.traffic.phase == PHASE_FAILED:
+            return QuitNotice()  # the dashboard is quitting by itself, to print the run's error
+        viewers = count(len(self._link.viewers), "viewer")
+        return QuitNotice(f"Sharing will end, and the link will stop working ({viewers}).")
 
     def _refresh(self) -> None:
         ui = self._store.ui.with_mode_state(ShareState(len(self._link.viewers)))
