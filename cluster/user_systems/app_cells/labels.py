@@ -14,7 +14,7 @@ from cluster.user_systems.decoding.redis_access import find_access, is_keyless_w
 _SHAPE_CHARS_MAX: Final = 30  # about what a row has room for at 80 columns
 _SCRIPT_COMMANDS_MAX: Final = 2  # leaves room for the key
 _SQL_KEYWORDS: Final = ("AND", "AS", "BY", "FROM", "IN", "IS", "NOT", "ON", "OR", "WHERE")  # they name nothing
-_WORD: Final = re.compile(r"\b(?!\d+\b)\w\w+")
+_WORD: Final = re.compile(r"(?<![\w%])(?!\d+\b)(?:\w|%\w\w){2,}")  # as in `caf%C3%A9`
 _SCRIPT_CALLS: Final = ("EVAL", "EVAL_RO", "EVALSHA", "EVALSHA_RO")
 _SCRIPT_COMMANDS: Final = re.compile(r"<([\w,]+)>")
 _SQL_PREAMBLES: Final = ("WITH", "BEGIN", "START", "SAVEPOINT")  # the verb comes later

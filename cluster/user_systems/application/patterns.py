@@ -1,7 +1,7 @@
 """`Write`: the requests that a program has sent at once. `Pattern`: the text after `after`, which selects writes.
 
-A pattern matches if it occurs in the shapes (see `cluster.user_systems.decoding`) of one write. Case, spacing and
-quotes do not matter, a number or a placeholder matches any value, and `…` stands for any text.
+A pattern matches if it occurs in the shapes (see `cluster.user_systems.decoding`) of one write. Case, spacing,
+quotes and percent-encoding do not matter, a number or a placeholder matches any value, and `…` stands for any text.
 
 An operation, as in `POST /rpc (charge)`, counts only for a pattern that has a parenthesis or begins with the command.
 Otherwise `GET user` would strike `POST /graphql (getUser)`.
@@ -18,6 +18,7 @@ import re
 from collections.abc import Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
+from urllib.parse import unquote
 
 from cluster.commands.normalization import normalize_characters
 from cluster.user_systems.application.points import Point
@@ -207,7 +208,7 @@ def _choose_names(shapes: Sequence[str], previous: Sequence[str]) -> tuple[str, 
 
 @lru_cache(maxsize=1_024)
 def _simplify(text: str) -> str:
-    return _IGNORED.sub("", _VALUES.sub("?", normalize_characters(text).casefold()))
+    return _IGNORED.sub("", _VALUES.sub("?", normalize_characters(unquote(text)).casefold()))
 
 
 def _shorten(shape: str) -> str:

@@ -136,23 +136,23 @@ class HttpDecoder:
             result = f"{status} {shown}"
             if outcome == "ok" and (status == 204 or _is_empty(body, headers)):
                 outcome = "empty"
-            detail = _describe_answer(status, headers, body)
+            detail = self._describe_answer(status, headers, body)
             self._reporter.end_response(request, result, str(status), outcome, http_status=status, detail=detail)
             if is_tunnel:
                 return
+
+    def _describe_answer(self, status: int, headers: _Headers, body: bytes) -> str:
+        if status in REDIRECTS and b"location" in headers:
+            path = _ORIGIN.sub(b"", headers[b"location"]).partition(b"?")[0].partition(b"#")[0]
+            url = _format_url(path or b"/")
+            return f"to {self._reporter.clean_shape(remove_ids(url), url)}"
+        return describe_flags(body) if status < 300 else ""
 
 
 def _classify_status(status: int) -> Outcome:
     if status >= 500:
         return "failed"
     return "refused" if status >= 400 else "ok"
-
-
-def _describe_answer(status: int, headers: _Headers, body: bytes) -> str:
-    if status in REDIRECTS and b"location" in headers:
-        path = _ORIGIN.sub(b"", headers[b"location"]).partition(b"?")[0].partition(b"#")[0]
-        return f"to {remove_ids(_format_url(path or b'/'))}"
-    return describe_flags(body) if status < 300 else ""
 
 
 def _is_empty(body: bytes, headers: _Headers) -> bool:
@@ -190,12 +190,16 @@ def _format_url(target: bytes) -> str:
     """Format a URL, and mask what follows a segment such as `/reset-password/`, unless it is a plain word."""
     path, mark, query = target.partition(b"?")
     segments = [
-        MASK if is_secret_name(previous) and remove_ids(segment) != segment else segment
+        MASK if is_secret_name(previous) and not _is_plain_word(segment) else segment
         for previous, segment in pairwise(["", *format_value(path).split("/")])
     ]
     # In a URL, `key` is usually an API key, and `code` is OAuth's.
     query = re.sub(rb"(?<![^&])(key|code)=[^&]*", rb"\1=" + MASK.encode(), query)
     return "/".join(segments) + format_value(mark + query)
+
+
+def _is_plain_word(segment: str) -> bool:
+    return "%" not in segment and remove_ids(segment) == segment
 
 
 def _format_body(body: bytes | None, headers: _Headers, url: str) -> str:

@@ -2,15 +2,16 @@
 
 import re
 from collections.abc import Sequence, Sized
+from functools import partial
 from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cluster.server_file.passwords import MASK, mask_passwords
+from cluster.server_file.passwords import MASK, PART_CHARS_MIN, mask_passwords
 from cluster.telemetry.event_types.requests import RequestAccess, RequestFate
 from cluster.text.escaping import escape_line
-from cluster.user_systems.decoding.values import is_whole, shorten
+from cluster.user_systems.decoding.values import is_whole, remove_ids, shorten
 
 TEXT_CHARS_MAX: Final = 240  # more than a screen shows, so that a search for an ID finds it late in a statement
 _TAIL_CHARS_MAX: Final = 110  # of a text that is too long; its start gets the rest
@@ -116,6 +117,7 @@ class Reporter:
     def __init__(self, keeps_values: bool, passwords: Sequence[str]) -> None:
         self._keeps_values = keeps_values
         self._passwords = passwords
+        self._remnants = _list_remnants(passwords)
         self._sent_count = 0
         self._responding_number = -1
         self.events: list[RequestEvent] = []
@@ -140,7 +142,8 @@ class Reporter:
         self, description: Description, *, is_routine: bool, is_framing: bool, blocks: Blocking, is_to_database: bool
     ) -> Request:
         """Return the next request, without reporting it."""
-        shape = self._clean(description.shape)
+        clean_shape = partial(self.clean_shape, source=description.text)
+        shape = clean_shape(description.shape)
         text = shape
         item = ""
         if self._keeps_values:
@@ -154,12 +157,12 @@ class Reporter:
             is_framing=is_framing,
             blocks=blocks,
             access=description.access,
-            subject=self._clean(description.subject),
+            subject=clean_shape(description.subject),
             item=item if item and is_whole(item) else "",  # two masked or cut values would look equal
             is_whole=description.is_whole and _has_kept_all(text, description.text),
             has_fate=is_to_database and description.access in ("write", "call"),
-            old_shape=self._clean(description.old_shape),
-            coarse_shape=self._clean(description.coarse_shape) if description.coarse_shape != description.shape else "",
+            old_shape=clean_shape(description.old_shape),
+            coarse_shape=clean_shape(description.coarse_shape) if description.coarse_shape != description.shape else "",
             script_hash=description.script_hash,
             operation=self._clean(description.operation),
             is_housekeeping=description.is_housekeeping,
@@ -204,12 +207,29 @@ class Reporter:
         )
         self.events.append(event)
 
+    def clean_shape(self, shape: str, source: str) -> str:
+        """Mask the passwords in the shape of the text `source`, even those of which a part was removed as an ID."""
+        for password, remnant in self._remnants.items():
+            if mask_passwords(source, [password]) != source:  # in another request, the same words are no secret
+                shape = mask_passwords(shape, [remnant])
+        return self._clean(shape)
+
     def _sanitize(self, text: str) -> str:
         text = mask_passwords(text, self._passwords).strip()
         return text if text.isprintable() else escape_line(text)  # escaping is slow, and each request has many texts
 
     def _clean(self, text: str) -> str:
         return text and shorten(self._sanitize(text), TEXT_CHARS_MAX)
+
+
+def _list_remnants(passwords: Sequence[str]) -> dict[str, str]:
+    """Return what a shape would reveal of each password: `open sesame ?` of `open sesame 42`."""
+    remnants = {}
+    for password in passwords:
+        remnant = remove_ids(password)
+        if remnant != password and sum(map(str.isalpha, remnant)) >= PART_CHARS_MIN:
+            remnants[password] = remnant
+    return remnants
 
 
 def _has_kept_all(shown: str, original: str) -> bool:

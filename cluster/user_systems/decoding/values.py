@@ -3,6 +3,7 @@
 import re
 from collections.abc import Sequence
 from typing import Final
+from urllib.parse import unquote
 
 from cluster.server_file.passwords import MASK
 from cluster.server_file.secret_patterns import is_secret, is_secret_name, mask_secrets
@@ -26,12 +27,17 @@ _IDENTIFYING_FIELD = re.compile(
 _JSON_PART = re.compile(r'"(?>[^"\\]|\\.)*+"?|\d+|[\[\]{}]')
 _ENCODED_BODY = re.compile(rb'"[A-Za-z0-9+/=]{200,}+"')  # Celery's comes before the readable arguments
 _BINARY = re.compile("[\0\ufffd]")
+# One character of a URL as it was sent: the escapes of a sequence of UTF-8, any other escape, or a plain character.
+_SENT_CHARACTER = re.compile(
+    r"""(?isx) %[cd][0-9a-f] %[89ab][0-9a-f] | %e[0-9a-f] (?:%[89ab][0-9a-f]){2} | %f[0-4] (?:%[89ab][0-9a-f]){3}
+    | %[0-9a-f]{2} | ."""
+)
 # In order: a UUID; an email address; base64, which has capitals in a row, unlike camelCase; a word with a digit, other
 # than the version of an API; and hexadecimal letters, since one in 360 six-digit IDs has nothing else.
 _ID = re.compile(
     r"""(?x) (?<![^\W_]) (?:
         [0-9a-fA-F]{8} (?:-[0-9a-fA-F]{4}){3} -[0-9a-fA-F]{12}
-      | (?<![.+-]) [\w.+-]{1,64} (?:@|%40) [\w.-]+
+      | (?<![.+-]) [\w.+-]{1,64} @ [\w.-]+
       | (?=[\w-]{0,64}?[a-z][A-Z]{2}) [\w-]{16,}
       | (?!v\d\b) [^\W_]*? \d [^\W_]*
       | [a-f]{6,}
@@ -144,4 +150,14 @@ def remove_ids(name: str) -> str:
     """Replace the IDs in a key or path with `?`."""
     if name.startswith("<binary "):  # allow(prose): the placeholder for a binary value
         return "<binary>"
-    return re.sub(r"\?(?:[-_.]*\?)+", "?", _ID.sub("?", name).replace(MASK, "?"))
+    replaced = _replace_encoded_ids(name) if "%" in name else _ID.sub("?", name)
+    return re.sub(r"\?(?:[-_.]*\?)+", "?", replaced.replace(MASK, "?"))
+
+
+def _replace_encoded_ids(name: str) -> str:
+    """Find the IDs in the decoded name, since the digits of `%20` are no ID. Keep the rest as it was sent."""
+    characters = _SENT_CHARACTER.findall(name)
+    decoded = "".join(unquote(each)[0] for each in characters)  # invalid UTF-8 can give several characters
+    for found in reversed(list(_ID.finditer(decoded))):
+        characters[found.start() : found.end()] = ["?"]
+    return "".join(characters)

@@ -5,9 +5,11 @@ import json
 import random
 import uuid
 import xmlrpc.client
+from urllib.parse import quote
 
 import pytest
 
+from cluster.user_systems.application.patterns import Pattern
 from tests.cluster.user_systems.decoding.conversations import (
     CLIENT,
     READY,
@@ -175,6 +177,39 @@ def test_secret_is_masked(data):
 
 def test_known_password_is_masked_anywhere():
     assert decode_request(resp("SET", "k", SECRET), passwords=[SECRET]).text == "SET k ***"
+
+
+@pytest.mark.parametrize(
+    ("path", "shape"),
+    [
+        ("/caf%C3%A9/daily%20menu", "/caf%C3%A9/daily%20menu"),
+        ("/%e4%b8%ad%F0%9F%98%80/a%2Fb/order%2017", "/%e4%b8%ad%F0%9F%98%80/a%2Fb/order%20?"),
+        ("/users/ann%2Bshop%40example.com/Jos%C3%A97", "/users/?/?"),
+        ("/caf%E9/%E0%80%80/%3Cb%3E%1B/half%/7", "/caf%E9/%E0%80%80/%3Cb%3E%1B/half%/?"),
+    ],
+)
+def test_percent_encoded_path_is_shown_as_it_was_sent(path, shape):
+    request = decode_request(post(path, ""))
+    assert (request.text, request.shape, request.subject) == (f"POST {path}", f"POST {shape}", shape)
+
+
+@pytest.mark.parametrize("pattern", ["/caf%C3%A9/order%20?/pay", "/caf%C3%A9/order%2018/pay", "/café/order 18/pay"])
+def test_pattern_matches_a_percent_encoded_path(pattern):
+    assert Pattern(pattern).matches_shapes([decode_request(post("/caf%C3%A9/order%2017/pay", "")).shape])
+    assert not Pattern(pattern).matches_shapes([decode_request(post("/caf%C3%A8/order%2017/pay", "")).shape])
+
+
+def test_percent_encoded_token_without_a_digit_is_masked():
+    assert decode_request(post("/reset-password/xy%2Bz%3D", "")).text == "POST /reset-password/***"
+
+
+@pytest.mark.parametrize("password", ["open sesame 42", "open-sesame-42"])
+def test_shape_has_no_part_of_a_password_that_ends_like_an_id(password):
+    path = f"/doors/{quote(password)}"
+    request = decode_request(post(path, ""), passwords=[password])
+    assert (request.text, request.shape, request.subject) == ("POST /doors/***", "POST /doors/***", "/doors/***")
+    other = decode_request(post(path.replace("42", "7"), ""), passwords=[password])
+    assert other.shape == f"POST {path.replace('42', '?')}"
 
 
 def test_values_beside_a_secret_remain():
