@@ -58,14 +58,17 @@ class Slide(NamedTuple):
     frames_per_s: int = FRAMES_PER_S
 
 
-def build_page(title: str, origin: str, slides: Sequence[Slide], legend: Legend, styles: ThemeStyles) -> str:
-    """Return the page. `origin` says what kind of run it shows."""
+def build_page(
+    title: str, origin: str, slides: Sequence[Slide], legend: Legend, styles: ThemeStyles, *, tab_title: str = ""
+) -> str:
+    """Return the page. `origin` says what kind of run it shows. Pass `tab_title` if other pages have the same title."""
     script = _IMPORT.sub("", "".join(map(_read_resource, _SCRIPTS)))
     style = "".join(map(_read_resource, _STYLESHEETS)) + _build_theme_rule(styles)
     return Template(_read_resource("player/player.html")).substitute(
         policy=f"default-src 'none'; script-src {_hash_source(script)}; style-src {_hash_source(style)}; "
         "base-uri 'none'; form-action 'none'",
         title=_escape(title),
+        tab_title=_escape(tab_title or title),
         transcript="\n".join(_render_transcript(slides, styles)),
         legend="\n".join(_render_legend(legend)),
         origin=_escape(origin),

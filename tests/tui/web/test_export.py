@@ -92,6 +92,50 @@ async def test_link_and_keys_work_in_a_frame_with_reduced_motion(url, browser):
     await wait_for(frame, "#link", "Step 1 of 3")
 
 
+@pytest.fixture
+def slides_url(tmp_path):
+    """Three slides. At a rate of 0, each plays until a key stops it."""
+    slides = [Slide([lambda width, height: []] * 2, f"Caption {number}", frames_per_s=0) for number in (1, 2, 3)]
+    (tmp_path / "slides.html").write_text(build_page("Slides", "", slides, {}, load_styles("")))
+    return (tmp_path / "slides.html").as_uri()
+
+
+@pytest.mark.processes
+@in_browser_loop
+async def test_keys_step_and_play_whatever_has_the_focus(slides_url, browser):
+    page = await browser.open(slides_url, offline=True, reduced_motion="reduce")
+    for control in ("#next", "#back", "#play", "#speed", "#steps", "#seek", "#link", "#help summary"):
+        await page.focus(control)
+        seen = []
+        for key in ("ArrowRight", "n", "ArrowLeft", "Space", "Space", "PageUp"):
+            await page.keyboard.press(key)
+            seen.append(await page.evaluate("`${steps.selectedIndex + 1} ${play.textContent}`"))
+        assert seen == ["2 Replay", "3 Replay", "2 Replay", "2 Pause", "2 Play", "1 Replay"], control
+    assert await page.input_value("#speed") == "1"
+    await page.press("#next", "Enter")
+    assert await page.text_content("#caption") == "Caption 2"
+
+
+@pytest.mark.processes
+@in_browser_loop
+async def test_only_a_sideways_swipe_of_one_finger_steps(slides_url, browser):
+    page = await browser.open(slides_url, width=390, height=664, has_touch=True, reduced_motion="reduce")
+    session = await page.context.new_cdp_session(page)
+    await page.evaluate("window.ended = 0; addEventListener('touchend', (event) => ended += !event.touches.length)")
+
+    async def swipe(right, down=0, fingers=1):
+        ended = await page.evaluate("ended")
+        for kind, share in (("touchStart", 0), ("touchMove", 0.5), ("touchMove", 1)):
+            points = [{"x": 200 + share * right, "y": 200 + share * down + 50 * id, "id": id} for id in range(fingers)]
+            await session.send("Input.dispatchTouchEvent", {"type": kind, "touchPoints": points})
+        await session.send("Input.dispatchTouchEvent", {"type": "touchEnd", "touchPoints": []})
+        await page.wait_for_function("(before) => ended > before", arg=ended)
+        return await page.text_content("#caption")
+
+    assert [await swipe(-120), await swipe(-120, 20), await swipe(120)] == ["Caption 2", "Caption 3", "Caption 2"]
+    assert [await swipe(-20), await swipe(-60, 100), await swipe(-120, fingers=2)] == ["Caption 2"] * 3
+
+
 @pytest.fixture(scope="module")
 def safety_url(tmp_path_factory):
     """The shipped talk with the longest captions. Fewer frames make the export quick; the first and last remain."""
@@ -134,9 +178,9 @@ async def test_picture_caption_and_controls_fill_the_window_in_every_step(safety
 async def test_slider_shows_and_seeks_the_position_in_the_talk(safety_url, browser):
     page = await browser.open(safety_url, offline=True)
     assert await page.evaluate("(seek.valueAsNumber + 1) / (Number(seek.max) + 1)") == 1 / 34
-    await page.press("#seek", "ArrowRight")
+    await page.press("#seek", "ArrowUp")
     await wait_for(page, "#link", "Step 2 of 34")
-    await page.press("#seek", "End")
+    await page.fill("#seek", await page.get_attribute("#seek", "max"))
     await wait_for(page, "#link", "Step 34 of 34")
     await page.click("#back")
     assert await page.evaluate("(seek.valueAsNumber + 1) / (Number(seek.max) + 1)") == 33 / 34
@@ -208,6 +252,7 @@ def clip_url(tmp_path, capsys):
 async def test_debugger_exports_the_election_around_its_step(clip_url, browser):
     page = await browser.open(clip_url, offline=True)
     await wait_for_text(page, "★ n2 leads term 1")
+    assert (await page.title()).startswith("Instant replay: Steps 1,844 to 1,961")
     await page.press("#seek", "End")
     await wait_for_text(page, "★ n3 leads term 2")
     await expect(page.locator("#transcript").get_by_text("1.1652 s: n3 becomes leader of term 2")).to_be_visible()
@@ -237,6 +282,7 @@ async def test_playlist_goes_from_the_question_to_the_lesson(playlist_url, brows
         pytest.fail(f"no step has {text!r}")
 
     await wait_for_text(page, "all ten")
+    assert await page.title() == "One worker pauses while it holds the locks on ten orders (and 1 more incident)"
     await advance_to("w1 is paused")
     await wait_for_text(page, "lock, token 2")
     await page.keyboard.press(",")

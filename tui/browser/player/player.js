@@ -10,6 +10,8 @@ const SEEKS_PER_S = 5;
 const STOPS_PER_STEP = 20; // of the slider. Steps have equal shares, so that a still picture can be reached too.
 const MENU_WORDS_MAX = 10; // enough to tell steps apart, in two lines of a phone's menu
 const FRAME_GAP_MAX_MS = 250; // after a stall or in a hidden tab, a slide continues where it was
+const SWIPE_PX_MIN = 40; // about a finger's width, which a tap does not move
+const ZOOM_MAX = 1.05; // a pinch rarely ends at exactly 1
 
 const element = (id) => document.getElementById(id);
 const slides = [...document.querySelectorAll("article")];
@@ -23,6 +25,7 @@ let position = 0; // in frames, with a fraction
 let frames = null; // null while they are being decoded
 let displayed = null;
 let animation = null;
+let swipeStart = null;
 
 const textOf = (slide, name) => slide.querySelector(`.${name}`)?.textContent ?? "";
 const lastFrame = () => Number(slides[index].dataset.last);
@@ -162,11 +165,24 @@ const KEYS = {
 
 function onKeyDown(event) {
   if (event.ctrlKey || event.altKey || event.metaKey || !Object.hasOwn(KEYS, event.key)) return;
-  // A focused control keeps the keys that operate it.
-  const owners = event.key === " " ? "button, select, details" : "input, select, details";
-  if (event.target.closest(event.key.length > 1 || event.key === " " ? owners : "select")) return;
-  event.preventDefault();
+  event.preventDefault(); // a click leaves the focus on a control, which can still be operated with Enter, ↑ and ↓
   KEYS[event.key]();
+}
+
+function onTouchStart(event) {
+  // A second finger zooms, and on a zoomed page one finger pans.
+  const canSwipe = event.touches.length === 1 && visualViewport.scale <= ZOOM_MAX && event.target !== element("seek");
+  swipeStart = canSwipe ? { x: event.touches[0].clientX, y: event.touches[0].clientY } : null;
+}
+
+function onTouchEnd(event) {
+  if (swipeStart === null || !getSelection().isCollapsed) return; // a drag after a long press selects text
+  const right = event.changedTouches[0].clientX - swipeStart.x;
+  const down = event.changedTouches[0].clientY - swipeStart.y;
+  swipeStart = null;
+  if (Math.abs(right) < Math.max(SWIPE_PX_MIN, 2 * Math.abs(down))) return; // a tap, or scrolling
+  if (right < 0) next();
+  else back();
 }
 
 /** Return the first words of a slide, which never give away an answer. */
@@ -214,6 +230,8 @@ element("next").addEventListener("click", next);
 element("seek").addEventListener("input", followSlider);
 element("steps").addEventListener("change", (event) => openSlide(event.target.selectedIndex));
 document.addEventListener("keydown", onKeyDown);
+document.addEventListener("touchstart", onTouchStart);
+document.addEventListener("touchend", onTouchEnd);
 upright.addEventListener("change", loadFrames);
 window.addEventListener("hashchange", openLinkedSlide);
 openLinkedSlide();

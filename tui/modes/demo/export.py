@@ -7,6 +7,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from cluster.text.phrases import format_count
 from scenarios.catalog import find_entry, load_incident
 from scenarios.spec.questions import FIX_QUESTION, describe_right_answer, describe_wrong_answers
 from scenarios.watch.demo import current_caption, due_captions
@@ -39,7 +40,10 @@ def build_demo_page(recordings: Mapping[str, tuple[Path, Path]], ui: UiState, st
     """Return the page of a playlist. `recordings` has the broken and the fixed run of each incident."""
     slides = [slide for slug, pair in recordings.items() for slide in _list_slides(slug, pair, ui)]
     # As in the terminal, an incident's title is withheld at first, because it gives away the answer.
-    return build_page("Broken and fixed", "real processes", slides, {"Sequences": SYMBOLS}, styles)
+    tab_title = slides[0].heading.removesuffix(".")
+    if len(recordings) > 1:
+        tab_title += f" (and {format_count(len(recordings) - 1, 'more incident')})"
+    return build_page("Broken and fixed", "real processes", slides, {"Sequences": SYMBOLS}, styles, tab_title=tab_title)
 
 
 def _list_slides(slug: str, pair: tuple[Path, Path], ui: UiState) -> Iterator[Slide]:

@@ -79,4 +79,6 @@ def _build_slide(film: Film) -> Slide:
 
 
 def _build_clip_page(slide: Slide) -> str:
-    return build_page("Instant replay", "drawn from a trace", [slide], PAGE_LEGEND, load_styles(""))
+    title = "Instant replay"
+    tab_title = f"{title}: {slide.caption.removesuffix('.')}"
+    return build_page(title, "drawn from a trace", [slide], PAGE_LEGEND, load_styles(""), tab_title=tab_title)
