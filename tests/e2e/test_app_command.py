@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import psutil
 import pytest
@@ -16,6 +17,7 @@ from tests.e2e.cli_process import ROOT, environment, faultline
 from tests.programs import needs
 from tui.cli import run as run_in_process
 from tui.cli.app import app as app_module
+from tui.cli.launcher_name import LAUNCHER_PATH_VARIABLE
 
 pytestmark = pytest.mark.exhaustive
 
@@ -113,6 +115,21 @@ def test_cell_of_a_late_response_ends_soon_after_the_timeout_and_its_repro_repla
     replay = json.loads(faultline(runtime, "sim", "--json", "--repro", failure["repro"], str(SHOP)).stdout)
     assert (repro["format"], replay["trace_hash"]) == ("faultline repro 15", repro["trace_hash"])
     assert sum(kind["succeeded"] for kind in replay["requests"]) < 100  # those of a few seconds
+
+
+@needs("native")
+def test_commands_in_the_pages_of_a_clone_name_the_start_script_and_the_repro(app, monkeypatch):
+    monkeypatch.setenv(LAUNCHER_PATH_VARIABLE, "./faultline")
+    monkeypatch.setattr("tui.cli.launcher_name.shutil", SimpleNamespace(which=lambda name: None))
+    report = app(SHOP, "--only", LOST_RESPONSE, "--out", "out")
+    [failure] = report["failures"]
+    table_page = Path(report["page"]).read_text()
+    assert re.findall(r"([./]*)faultline (debug|app|sim)", table_page) == [
+        ("./", verb) for verb in ("debug", "app", "sim", "app")
+    ]
+    run_page = Path(failure["page"]).read_text()
+    assert f"\n./faultline sim --repro {failure['repro']} " in run_page
+    assert "\n./faultline app " in run_page
 
 
 @needs("native")

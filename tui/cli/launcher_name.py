@@ -7,6 +7,7 @@ import os
 import re
 import shlex
 import shutil
+from pathlib import PurePath
 
 lazy from tui.cli import LazyCommandGroup
 
@@ -19,7 +20,21 @@ def with_launcher_name(text: str) -> str:
 
     Only an occurrence followed by a subcommand, an option or a closing backquote counts as a command.
     """
+    return _replace_program_name(text, os.environ.get(LAUNCHER_PATH_VARIABLE, ""))
+
+
+def with_public_launcher_name(text: str) -> str:
+    """Like `with_launcher_name`, for a page. Others read it, so a path that names a user's directory is not used."""
     name = os.environ.get(LAUNCHER_PATH_VARIABLE, "")
+    if "/" not in name:
+        return text
+    path = PurePath(os.path.relpath(name))
+    if not set(path.parent.parts) <= {os.pardir, "faultline"}:
+        return text
+    return _replace_program_name(text, str(path) if path.parent.parts else f"./{path}")
+
+
+def _replace_program_name(text: str, name: str) -> str:
     if "/" not in name or "faultline" not in text or shutil.which("faultline"):
         return text
     name = shlex.quote(name)

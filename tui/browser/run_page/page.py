@@ -2,7 +2,7 @@
 
 import re
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from importlib import resources
 from itertools import groupby, islice
@@ -51,7 +51,13 @@ Row = tuple[str, ...]  # a CSS class or the ID "story-N", and then the cells
 
 @dataclass
 class Page:
-    """`sources` has the texts that repeat the run, by heading. `details` has further labelled rows for the summary."""
+    """The page of one run.
+
+    Attributes:
+        details: Further labelled rows for the summary.
+        sources: The texts that repeat the run, by heading.
+        adapt_commands: Makes the commands in a note or a detail runnable on the user's machine.
+    """
 
     run: Timeline
     verdict: Verdict
@@ -59,6 +65,7 @@ class Page:
     sources: Mapping[str, str]
     secrets: Sequence[str] = ()
     diagnosis: Diagnosis | None = None
+    adapt_commands: Callable[[str], str] = str
 
     def render(self) -> str:
         run = self.run
@@ -126,7 +133,7 @@ class Page:
             rows.append(("", "cause", "Not established, because the run was not repeated without its faults."))
         verbs = {fault.text.partition(" ")[0] for fault in run.injected.values()}
         rows += [("", verb, text) for verb, text in _MEANINGS.items() if verb in verbs]
-        rows += [("", label, text) for label, text in self.details if text]
+        rows += [("", label, self.adapt_commands(text)) for label, text in self.details if text]
         rows += [("", "manual change", each.text) for each in view.traffic.interventions]
         setup = f"{', '.join(view.lab.nodes)}; workload {view.lab.workload or 'none'}; seed {view.lab.seed}"
         rows.append(("", "simulated run" if view.lab.run == "sim" else "real-time run", setup))
@@ -144,7 +151,7 @@ class Page:
         ]
         if "acked" in view.checks and len({"acked", "linearizable"} & run.violated_at.keys()) == 1:
             rows.append(("", "separate keys", _SEPARATE_KEYS))
-        rows += [("", "note", note) for note in run.result.notes]
+        rows += [("", "note", self.adapt_commands(note)) for note in run.result.notes]
         if view.servers and run.leaders:
             rows.append(("", "roles", _PROBED_ROLES))
         rows += [("", "warning", f"{each.node or 'lab'}: {each.text}") for each in list_warnings(view)]

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import PurePath
+from textwrap import dedent
 
 from msgspec.structs import replace
 
@@ -41,12 +42,15 @@ def draw_story(story: FailureStory, run: Timeline, escape: Callable[[str], str])
     actors = tuple(Actor(name, programs.get(name, "")) for name in ids)
     rows = render_sequence(Sequence(actors, tuple(steps), len(steps)), _WIDTH, _CARDS_HEIGHT + 2 * len(steps))
     html = "\n".join("".join(_wrap(escape(text), style) for text, style in row) for row in rows)
+    html = dedent(html)  # the picture is centered, and a phone would show only its margin
     return f'<pre id="picture" role="img" aria-label="The story as a sequence diagram">{html}</pre>'
 
 
 def _wrap(html: str, style: str) -> str:
     name = _CLASSES.get(style.partition("+")[0])
-    return f"<span class={name}>{html}</span>" if name else html
+    content = html.lstrip(" ")
+    indent = html.removesuffix(content)
+    return f"{indent}<span class={name}>{content}</span>" if name and content else html
 
 
 def _list_steps(line: StoryLine, story: FailureStory, names: Mapping[str, str], run: Timeline) -> Iterator[Step]:

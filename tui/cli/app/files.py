@@ -21,7 +21,8 @@ from tui.browser.run_page.timeline import Timeline
 from tui.cli.app.commands import Commands
 from tui.cli.app.page import render_table_page
 from tui.cli.exits import GOOD, print_error
-from tui.cli.own.pages import read_server_file
+from tui.cli.launcher_name import with_public_launcher_name
+from tui.cli.own.pages import name_repro, read_server_file
 
 _STEM_CHARS_MAX = 40
 
@@ -69,16 +70,16 @@ class TableFiles:
         failure.repro = str(repro)
         command = self._commands.format_again(failure.example)
         if run.outcome:
-            command = (
-                f"# Repeat this run exactly:\n{self._commands.format_replay(repro.name)}\n# Or its cell:\n{command}"
-            )
+            replay = self._commands.format_replay(name_repro(repro))
+            command = f"# Repeat this run exactly:\n{replay}\n# Or its cell:\n{command}"
         kind = kind_of(self._runner.file)
         variables = kind.list_variables()
         redact = VariableRedactor(variables).redact
         sources = {"Command": mask_passwords(command, variables), **read_server_file(self._runner.file)}
         details = [("cell", mask_passwords(failure.example.describe(), variables))]
         timeline = Timeline(redact(run.items))
-        page = Page(timeline, run.verdict, details, sources, kind.list_private_values(), redact(diagnosis))
+        secrets = kind.list_private_values()
+        page = Page(timeline, run.verdict, details, sources, secrets, redact(diagnosis), with_public_launcher_name)
         failure.page = self._write(repro.with_suffix(".html"), page.render().encode())
 
     def save_exit_log(self, table: Table) -> None:

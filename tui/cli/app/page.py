@@ -14,8 +14,9 @@ from cluster.user_systems.targets import kind_of
 from tui.browser.run_page.page import escape_text, render_document
 from tui.cli.app import wording
 from tui.cli.app.commands import Commands
-from tui.cli.app.grid import FAILED, PASSED, UNKNOWN, WAITING, list_grid_rows, list_headings
+from tui.cli.app.grid import FAILED, PASSED, UNKNOWN, WAITING, GridRow, list_grid_rows, list_headings
 from tui.cli.app.unseen import describe_unseen
+from tui.cli.launcher_name import with_public_launcher_name
 
 _MARK_STYLES: Final = {PASSED: "leader", FAILED: "fail", UNKNOWN: "fault", WAITING: "faint"}
 _LINE_STYLES: Final = {"same": "", "fault": "fault", "added": "ok", "missing": "info"}
@@ -25,6 +26,13 @@ def render_table_page(table: Table, commands: Commands, path: Path) -> str:
     page = _TablePage(table, commands, path)
     title = f"{wording.name_verdict(table.derive_verdict())}: {os.path.basename(table.file.path)}"
     return render_document(page.escape(title), page.list_parts())
+
+
+def _choose_row_style(row: GridRow) -> str:
+    """Return the class by which a phone sorts the rows."""
+    if any(mark.startswith(FAILED) for mark in row.marks):
+        return "failed"
+    return "unknown" if UNKNOWN in row.marks else ""
 
 
 class _TablePage:
@@ -37,9 +45,13 @@ class _TablePage:
     def escape(self, text: str) -> str:
         return escape_text(mask_passwords(text, self._variables), self._commands.secrets)
 
+    def _escape_remark(self, text: str) -> str:
+        """Escape a sentence of faultline's own, which can suggest a command."""
+        return self.escape(with_public_launcher_name(text))
+
     def list_parts(self) -> Iterator[str]:
         table = self._table
-        yield f"<p><b>{self.escape(table.derive_verdict().reason)}</b></p>"
+        yield f"<p><b>{self._escape_remark(table.derive_verdict().reason)}</b></p>"
         if table.baseline_story:
             yield f"<h2>{self.escape(table.baseline_story.headline)}</h2>{self._render_story(table.baseline_story)}"
         if table.exit_log:
@@ -59,7 +71,7 @@ class _TablePage:
 
     def _render_grid(self) -> Iterator[str]:
         headings = "".join(f"<th>{first}<br>{second}</th>" for first, second in list_headings(self._table))
-        yield f'<div class="scroll"><table class="cells"><tr><th></th><th></th>{headings}</tr>'
+        yield f'<div class="scroll"><table class="cells"><tr class="headings"><td></td><td></td>{headings}</tr>'
         for each in list_grid_rows(self._table):
             row = each.row
             name = self.escape(row.name)
@@ -69,7 +81,8 @@ class _TablePage:
                 )
                 name = f"<details><summary>{name}</summary><pre>{shapes}</pre></details>"
             marks = "".join(map(self._render_mark, each.marks))
-            yield f"<tr><td>{self.escape(row.route)}</td><td>{name}</td>{marks}</tr>"
+            style = _choose_row_style(each)
+            yield f'<tr class="{style}"><td>{self.escape(row.route)}</td><td class="name">{name}</td>{marks}</tr>'
         yield "</table></div>"
         legend = f"{PASSED} passes, {FAILED} breaks a check, {UNKNOWN} has no result, and {WAITING} did not run."
         if any(len(cell.row.shapes) > 1 for cell in self._table.cells):
@@ -113,5 +126,5 @@ class _TablePage:
             yield self._render_list(f"{UNKNOWN} {reason}", [cell.describe() for cell in cells])
 
     def _render_list(self, heading: str, texts: list[str]) -> str:
-        items = "".join(f"<li>{self.escape(text)}</li>" for text in texts)
-        return f"<h2>{self.escape(heading)}</h2><ul>{items}</ul>" if texts else ""
+        items = "".join(f"<li>{self._escape_remark(text)}</li>" for text in texts)
+        return f"<h2>{self._escape_remark(heading)}</h2><ul>{items}</ul>" if texts else ""

@@ -19,8 +19,9 @@ from cluster.user_systems.sim.run.shared_values import VariableRedactor
 from cluster.user_systems.sim.search.report import ProgramReport
 from cluster.user_systems.sim.setup import ProgramSetup, parse_lines
 from tui.cli.debug.sim_single_run import run_with_progress
+from tui.cli.launcher_name import with_public_launcher_name
 from tui.cli.own.options import remove_options
-from tui.cli.own.pages import format_command, read_server_file, save_log, warn_on_error
+from tui.cli.own.pages import format_command, name_repro, read_server_file, save_log, warn_on_error
 lazy from tui.browser.run_page.page import Page
 lazy from tui.browser.run_page.timeline import Timeline
 
@@ -35,7 +36,7 @@ def save_failure_pages(ctx: click.Context, program: Program, report: ProgramRepo
         with warn_on_error("the page"):
             repro = Path(group.repro)
             path = Path(ctx.params["page"]) if ctx.params["page"] and not report.page else repro.with_suffix(".html")
-            page = _build_page(ctx, program, group.recorded, *group.saved, repro.name)
+            page = _build_page(ctx, program, group.recorded, *group.saved, name_repro(repro))
             path = save_output(path, page.render().encode())
             group.page = str(path)
             report.page = report.page or str(path)
@@ -85,4 +86,4 @@ def _build_page(
     lines = map(run.format_script_line, parse_lines(outcome.setup, outcome.setup.script))
     script = {"Script (its times count from the workload's start)": "\n".join(lines)}
     sources = {"Command": command, **script, **read_server_file(file)}
-    return Page(run, outcome.verdict, details, sources, secrets, redact(diagnosis))
+    return Page(run, outcome.verdict, details, sources, secrets, redact(diagnosis), with_public_launcher_name)

@@ -31,6 +31,7 @@ from cluster.text.output_marks import LOG_HEADER
 from cluster.user_systems.targets import kind_of
 from tui.cli.debug.sweep_progress import interrupt_on_termination
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
+from tui.cli.launcher_name import with_public_launcher_name
 from tui.cli.own.options import create_log_dir, mark_unless_failed, remove_options
 from tui.cli.script_player import Steps
 lazy from cluster.failure_story.builder import build_failure_story
@@ -58,7 +59,14 @@ def warn_on_error(subject: str) -> Iterator[None]:
 def format_command(words: Sequence[str], secrets: Sequence[str]) -> str:
     # A parameter's value can be an ordinary password, but the file postgres.toml only shares its name with one.
     masked = (mask_credentials(mask_sentence(word, secrets), secrets if "=" in word else ()) for word in words)
-    return shlex.join(["faultline", *masked])
+    verb, *arguments = masked
+    return f"{with_public_launcher_name(f'faultline {verb}')} {shlex.join(arguments)}"
+
+
+def name_repro(repro: Path) -> str:
+    """Return the path of a repro for a command in a page. Outside the working directory, only its name is public."""
+    path = Path(os.path.relpath(repro))
+    return path.name if os.pardir in path.parts else str(path)
 
 
 def read_server_file(file: ServerFile | None) -> dict[str, str]:
@@ -189,7 +197,8 @@ def _build_page(spec: LabSpec, steps: Steps, code: int, reason: str, results: Se
         command += f" <<'END'\n# A script counts from the workload's start.\n{script}\nEND"
     caveat = "# Real-time runs vary, and this does not repeat commands that were typed during the run."
     sources = {"Command": f"{caveat}\n{command}", **read_server_file(file)}
-    return Page(run, _name_verdict(run.view, code), details, sources, secrets).render()
+    verdict = _name_verdict(run.view, code)
+    return Page(run, verdict, details, sources, secrets, adapt_commands=with_public_launcher_name).render()
 
 
 def _name_verdict(view: ClusterView, code: int) -> Verdict:
