@@ -4,13 +4,15 @@ A caller that gives up leaves its record open, so a call also ends when it has w
 """
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.event_types.requests import RequestRecord, RequestsLogged
 from cluster.telemetry.event_types.servers import ServerInfo
+from cluster.telemetry.event_types.traffic import TrafficCounted
+from cluster.telemetry.view import FaultView
 from cluster.user_systems.app_cells.labels import name_statement
 from cluster.user_systems.application.redirects import is_redirect
 from cluster.user_systems.decoding.redis import is_blocking
@@ -85,6 +87,7 @@ class CallLog:
         pending: The open calls, by their records' IDs.
         unanswered: For each route, the call that first waited too long, unless a response has followed.
         last_sent_s: When each route last had a new call.
+        last_rejected_s: When a connection was last rejected on each route. Such an attempt sends no call.
     """
 
     def __init__(self, servers: Sequence[ServerInfo], clock: Callable[[], float]) -> None:
@@ -94,6 +97,18 @@ class CallLog:
         self.pending: dict[int, Call] = {}
         self.unanswered: dict[Route, Call] = {}
         self.last_sent_s: dict[Route, float] = {}
+        self.last_rejected_s: dict[Route, float] = {}
+        self._blocked_counts: dict[tuple[str, str], int] = {}  # by the nodes of a link
+
+    def count_rejections(self, event: TrafficCounted, faults: Mapping[int, FaultView]) -> None:
+        """Note the routes on which the proxy has reset a connection since the previous event."""
+        for link in event.links:
+            has_blocked = link.dropped > self._blocked_counts.get((link.source, link.target), 0)
+            self._blocked_counts[link.source, link.target] = link.dropped
+            is_rejecting = link.fault in faults and faults[link.fault].fault.kind == "reject"
+            if has_blocked and is_rejecting and link.source in self._tables and link.target in self._tables:
+                route = Route(self._tables[link.source], self._tables[link.target])
+                self.last_rejected_s[route] = self._convert(event.at_us)
 
     def add(self, event: RequestsLogged) -> Iterator[Call]:
         """Yield the calls that have ended."""

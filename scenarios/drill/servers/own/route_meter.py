@@ -81,12 +81,20 @@ class RouteMeter:
         )
 
     def describe_silence(self, route: Route, now_s: float) -> str:
-        """Tell a target that does not respond from a caller that sends nothing. Return "" for a working route."""
+        """Say whether connections rejected, the caller waits, or it sends nothing. Return "" if the route works."""
+        if self._is_rejected(route, now_s):
+            return "connections rejected"
         if (since_s := self._find_waiting_since_s(route, now_s)) is not None:
             return f"{NO_RESPONSE} for {now_s - since_s:.0f} s"
         if self._is_silent(route, now_s):
             return f"nothing arrives for {now_s - self._log.last_sent_s[route]:.0f} s"
         return ""
+
+    def _is_rejected(self, route: Route, now_s: float) -> bool:
+        rejected_s = self._log.last_rejected_s.get(route)
+        if rejected_s is None or now_s - rejected_s > WINDOW_S:
+            return False
+        return self._log.last_sent_s.get(route, 0.0) < rejected_s
 
     def _is_silent(self, route: Route, now_s: float) -> bool:
         usage = self._baseline.routes.get(route, _UNKNOWN_ROUTE)

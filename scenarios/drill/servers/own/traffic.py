@@ -18,6 +18,7 @@ from cluster.failure_story.records import StoryRecords
 from cluster.server_file.log_secrets import LogMasker
 from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.event_types.requests import RequestsLogged
+from cluster.telemetry.event_types.traffic import TrafficCounted
 from cluster.telemetry.events import Event
 from scenarios.drill.model.log_lines import Level
 from scenarios.drill.model.server_outcome import ApplicationOutcome, Inspection, ServerOutcome
@@ -142,6 +143,8 @@ class DriverTraffic:
         if isinstance(event, RequestsLogged):
             for call in self._log.add(event):
                 self._add_call(call)
+        elif isinstance(event, TrafficCounted):
+            self._log.count_rejections(event, self._connection.lab.view.faults)
 
     def _add_call(self, call: Call) -> None:
         self._meter.add(call)

@@ -6,6 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.telemetry.event_types.requests import RequestsLogged
+from cluster.telemetry.event_types.traffic import LinkTraffic, TrafficCounted
 from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.own import calls
@@ -31,11 +32,14 @@ class Watcher:
         self.now_s = 100.0
         self.requests = []
         self.pages = []
+        self.faults = {}
         self.traffic = DriverTraffic(baseline, lambda: self.now_s)
         self.monitor = ServerAlertMonitor(self.traffic.thresholds)
         self.observer = ServerObserver(folder, pytest.fail, "requests")
         servers = [SimpleNamespace(node=name, group=name) for name in ("buyer", "web", "worker", "db", "queue")]
-        lab = SimpleNamespace(view=SimpleNamespace(lab=SimpleNamespace(servers=servers)), listeners=[])
+        lab = SimpleNamespace(
+            view=SimpleNamespace(lab=SimpleNamespace(servers=servers), faults=self.faults), listeners=[]
+        )
         drill = SimpleNamespace(servers=SimpleNamespace(keeps_request_values=True))
         workbench = SimpleNamespace(drill=drill, passwords=("Zq81-hunter",))
         self.traffic.connect(Connection(lab, workbench, self.observer, self.monitor, self.add_request))
@@ -105,6 +109,26 @@ def test_each_symptom_pages_and_shows_on_its_route(watch, kinds, alert, symptoms
     watcher.run(15, HEALTHY)
     assert not any(state.is_firing for state in watcher.monitor.states)
     assert watcher.list_symptoms() == {}
+
+
+@pytest.mark.parametrize(
+    ("verb", "attempts", "symptom"),
+    [
+        ("reject", range(1, 9), "connections rejected"),
+        ("reject", [1] * 8, "nothing arrives for 8 s"),  # the caller has given up
+        ("cut", range(1, 9), "nothing arrives for 8 s"),
+    ],
+)
+def test_rejected_connections_differ_from_dropped_ones(watch, verb, attempts, symptom):
+    watcher = watch()
+    watcher.faults[1] = SimpleNamespace(fault=SimpleNamespace(kind=verb))
+    for count in attempts:
+        watcher.run(1, without(ORDER))
+        link = LinkTraffic("buyer", "web", 0, 0, count, 0, 0, 0.0, 0.0, fault=1)
+        watcher.send(TrafficCounted(int(watcher.now_s * 1e6), links=(link,)))
+    assert watcher.list_symptoms() == {"buyer → web": symptom}
+    watcher.run(1, HEALTHY)
+    assert watcher.list_symptoms().get("buyer → web") != symptom
 
 
 def test_worker_has_stalled_only_once_it_has_work_again(watch):
