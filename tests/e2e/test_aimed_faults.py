@@ -97,6 +97,7 @@ def test_aimed_line_is_done_only_if_it_strikes(runtime, tmp_path):
     options = ("--headless", "--json", "--script", str(script), "--for", "3s")
     report = json.loads(cli_process.faultline(runtime, "own", str(tmp_path / "shop.toml"), *options).stdout)
     assert [line["outcome"] for line in report["script"]] == ["done", "cancelled"]
+    assert report["script"][0]["detail"] == "aimed at the next matching request"  # not "armed", since it has struck
     assert [each["label"] for each in report["struck"]] == ["POST /charges/?"]
     assert report["checks"]["charged-once"]["state"] == "ok"  # the pause has only delayed its response
 

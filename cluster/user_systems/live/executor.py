@@ -80,7 +80,8 @@ class UserNodeExecutor(CommandExecutor):
     async def _await_armed(self, pending: Awaitable[Response]) -> str:
         if not (response := await pending).is_ok:
             raise CommandFailed(response.text)
-        return "armed for the next matching request"
+        # The journal and the report repeat this after the fault has struck, so it must not describe a state.
+        return "aimed at the next matching request"
 
     def _repair(self, command: model.Repair, roster: Roster, issuer: str) -> str:
         if command != model.Heal() or not (count := self._lab.aimed_faults.cancel()):
