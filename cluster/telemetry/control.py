@@ -25,6 +25,7 @@ from cluster.telemetry.view import ClusterView
 # ---- first frame of a connection ----------------------------------------------------------------------------------
 
 PYTHON_CLIENT = "python"  # the name under which the Python API attaches
+DRILL_CLIENT = "drill"  # the name under which a drill attaches to its lab
 
 
 class Hello(msgspec.Struct, frozen=True, array_like=True, tag="hello"):

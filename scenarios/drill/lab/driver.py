@@ -24,6 +24,7 @@ from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.lab.session.live import LiveSession
+from cluster.telemetry.control import DRILL_CLIENT
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, OpsCounted
 from cluster.telemetry.fold import fold_all
@@ -140,7 +141,7 @@ class LabDriver:
     async def start(self) -> AsyncIterator[None]:
         """Start the lab, wait for its first leader, and stop the lab on exit."""
         spec = LabSpec(nodes=len(NODES), seed=self._plan.seed, zones=self._fault.zones)
-        self._session = await LiveSession.open(spec)
+        self._session = await LiveSession.open(spec, DRILL_CLIENT)
         self._view = self._session.initial
         try:
             async with asyncio.TaskGroup() as tasks:

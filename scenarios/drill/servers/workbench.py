@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from cluster.lab.session.commander import LabCommander
 from cluster.lab.session.live import LiveSession
 from cluster.server_file.passwords import mask_credentials
+from cluster.telemetry.control import DRILL_CLIENT
 from cluster.telemetry.specs import LabSpec
 from scenarios.drill.servers.loading.causes_file import fill_placeholders
 from scenarios.drill.servers.loading.jobs import install_tasks
@@ -21,7 +22,7 @@ from scenarios.drill.servers.shell.operations import ROUTES, list_infrastructure
 @asynccontextmanager
 async def open_lab(spec: LabSpec) -> AsyncIterator[LabCommander]:
     """Start a lab, and remove it on exit. Its servers are still starting."""
-    session = await LiveSession.open(spec)
+    session = await LiveSession.open(spec, DRILL_CLIENT)
     lab = LabCommander(session)
     try:
         yield lab

@@ -14,6 +14,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.reports.capped_list import CappedList
 from cluster.reports.report import FaultRecord, LabReport, OperationCounts, Reporter
 from cluster.reports.tuning_report import PeriodEntry
+from cluster.telemetry.control import DRILL_CLIENT
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.event_types.service_report import ServiceReport
@@ -74,6 +75,8 @@ def format_lab_status(view: ClusterView) -> str:
     if view.lab is None:
         return "starting"
     uptime = format_minutes((view.latest_event_us - view.lab.at_us) // SECOND)
+    if DRILL_CLIENT in view.operators:  # its leader and its faults are for the trainee to find out
+        return f"drill in progress, {format_count(len(view.nodes), 'node')}, {uptime}"
     state = current_leader(view)
     leader = find_running_leader(view) if view.has_user_nodes else state and state.node
     parts = [

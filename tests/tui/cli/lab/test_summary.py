@@ -6,6 +6,7 @@ from cluster.commands.script import parse_script_lines
 from cluster.reports.report import LabReport, Reporter
 from cluster.scripts.results import LineResult
 from cluster.telemetry import events as e
+from cluster.telemetry.control import DRILL_CLIENT
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.event_types.service_report import ServiceReport
 from cluster.telemetry.fold import fold_all
@@ -138,6 +139,12 @@ def test_lab_status_shows_size_age_leader_and_faults() -> None:
         e.KeepRunningEnabled(252_000_000),
     ]
     assert format_lab_status(fold_all(began, more)) == "3 nodes, 4:12, leader n2, 1 fault, kept"
+
+
+def test_lab_status_names_a_drill_and_hides_its_fault() -> None:
+    attached = e.AttachmentChanged(0, DRILL_CLIENT, is_attached=True, observer=False)
+    view = fold_all(EMPTY, [opened(), attached, *up(), fault(1, "pause n1", 252_000_000)])
+    assert format_lab_status(view) == "drill in progress, 3 nodes, 4:12"
 
 
 def test_counts_are_totals_and_truncated_lists_say_so() -> None:
