@@ -77,7 +77,8 @@ def build_spec(seed: int, cause_option: str = "") -> IncidentSpec:
             cause_name=cause_option,
             trigger=f"During normal operation, {fault.event}.",
             severity=_rate_severity(fault),
-            impact=ImpactUnit(one="second of degraded service", many="seconds of degraded service"),
+            # Not "degraded service": the loss of one follower fires an alert, but no client notices it.
+            impact=ImpactUnit(one="second with an alert firing", many="seconds with an alert firing"),
             detail=DetailQuestion(question=question),
             action_items=template.action_items,
         ).with_both_diagnosis_forms(),

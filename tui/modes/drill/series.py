@@ -20,6 +20,9 @@ from tui.modes.drill.view import BatchView, DrillView
 
 IMPACT = "customer impact"
 PRESENT_SAMPLES = 5  # one per second; fewer would turn a single slow request into an incident
+# The lab's error alert counts the last 3 s, and the bar above it must not average in older seconds. The lab's clients
+# send enough requests for so short a period.
+LAB_ERROR_SAMPLES = 2
 LAST_SAMPLE_MAX_S = 3.0  # a longer time until the next batch is a pause
 
 
@@ -111,8 +114,9 @@ def _build_per_second(view: DrillView, trend: SignalTrend) -> Series:
     if not view.is_batch_running:  # nothing is measured during a pause or the final checks
         last = view.batches[-1]
         now_s = _workload_start_s(last) + max((len(signal.samples) for signal in last.observation.signals), default=0)
+    count = LAB_ERROR_SAMPLES if trend.name == ERRORS and not view.has_shell else PRESENT_SAMPLES
     # The latest second is incomplete, and a second without a response has no latency.
-    recent = [each.value for each in samples if 1 <= now_s - each.at_s < 1 + PRESENT_SAMPLES]
+    recent = [each.value for each in samples if 1 <= now_s - each.at_s < 1 + count]
     value = (median if trend.name == LATENCY else fmean)(recent) if recent else None
     baseline = baseline_observations(view.observed_batches)
     direction = compare_with_baseline(Signal(trend.name, trend.unit, value), baseline)

@@ -1,8 +1,11 @@
 """The console's figures describe the present, and each wait counts down."""
 
+from statistics import fmean
+
 import pytest
 from msgspec.structs import replace
 
+from scenarios.drill.lab.spec import build_spec
 from scenarios.drill.model.log_lines import ObservedLine
 from scenarios.drill.trainee.countdown import Awaited, Precision, Wait
 from scenarios.drill.trainee.log_groups import group_lines
@@ -69,6 +72,26 @@ def test_summary_counts_failures_as_they_happen_and_names_the_failing_operation(
     bar = draw(summary, build_server_view(50, impact=42, outcomes=Outcomes(percents)))
     assert f"✖ {text}" in bar
     assert "42 affected so far" in bar
+
+
+def build_lab_view(error_percents, **running):
+    view = build_server_view(0, **running)
+    *baseline, batch = view.batches
+    errors = Signal(ERRORS, "%", fmean(error_percents), error_percents)
+    batch = replace(batch, observation=replace(batch.observation, signals=(errors,)))
+    return replace(view, has_shell=False, batches=(*baseline, batch))
+
+
+def test_lab_summary_agrees_with_an_alert_about_the_last_three_seconds():
+    assert "✖ 100% of requests fail" in draw(summary, build_lab_view((0,) * 7 + (100,) * 3))
+
+
+def test_lab_summary_does_not_call_an_alert_without_errors_degraded_service():
+    view = replace(build_lab_view((0,) * 10, impact=4), alerts=(AlertState("ReplicationLag", True, ""),))
+    bar = draw(summary, view)
+    assert bar.startswith(" ▲ ReplicationLag firing")
+    assert bar.endswith("alerting for 4 s")
+    assert build_spec(seed=14).drill.impact.many == "seconds with an alert firing"
 
 
 def test_missing_orders_come_first_although_no_request_fails():

@@ -45,7 +45,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         answers.insert(0, Span(f"✖ {format_count(missing, 'order')} missing", "bad"))
     if view.has_steady_traffic and (total := _count_impact(view)):
         answers.append(
-            Span(f"{format_number(total)} affected so far" if view.has_shell else f"{total} s degraded", "text")
+            Span(f"{format_number(total)} affected so far" if view.has_shell else f"alerting for {total} s", "text")
         )
     kept = [*answers[:1], impact if impact and impact[1] == "good" else None]
     age: Span | None = None
