@@ -65,6 +65,7 @@ MODE_SETS = {
     "simulated-talk": load_modes(TalkMode(Presentation(replace(TalkView().talk, simulated=True), None, None))),
 }
 SCREENS = [(name, screen) for name, modes in MODE_SETS.items() for mode in modes.modes for screen in mode.screens]
+LAB_SCREENS = ("live", "raft", "gossip", "faults", "detector")
 REPLAY = UiState(mode="REPLAY", observer=True)
 USERS = (UiState(), UiState(armed=False), UiState(observer=True), REPLAY, UiState(has_lab=False), UiState(ascii=True))
 
@@ -83,8 +84,9 @@ def list_mode_states(screen: str) -> Iterator[ModeState]:
         yield IncidentState(is_busy=True, prompt_target="w1")
     elif screen == "console":
         yield from (DrillState(dialog=dialog) for dialog in get_args(Dialog))
-    elif screen == "faults":
+    elif screen in LAB_SCREENS:
         yield LabState(has_had_fault=True)
+        yield LabState(has_had_fault=True, has_zones=True)
     elif screen == "picture":
         yield PictureState(playback="playing")
     elif screen == "talk":
@@ -125,6 +127,13 @@ def test_first_page_fits_and_names_only_keys_that_work(mode_set: str, screen: st
             bound = [modes.for_key(key, ui) for key in parse_keys(entry.keys)]
             assert all(action and action.is_allowed(ui) for action in bound), line
             assert modes.by_name[entry.action] in bound, line
+
+
+@pytest.mark.parametrize("screen", LAB_SCREENS)
+@pytest.mark.parametrize("has_zones", [False, True])
+def test_what_if_follows_why(screen: str, has_zones: bool) -> None:
+    listed = main_actions(UiState(screen=screen).with_mode_state(LabState(has_had_fault=True, has_zones=has_zones)))
+    assert listed[listed.index("why-suspected") + 1] == "reenact"
 
 
 def test_every_declared_main_key_is_shown_somewhere() -> None:

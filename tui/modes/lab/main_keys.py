@@ -37,6 +37,7 @@ FAULTS_SCREEN = (
     QUIT,
 )
 _WHY = MainKey("why-suspected", "Why? Explain the latest election or suspicion.")
+_WHAT_IF = MainKey("reenact", "What if? Simulate this run with a fault or setting changed.")
 _SLOW_MOTION = MainKey("instant-replay", "Replay the latest event in slow motion.")
 _DETECTOR = MainKey("detector", "See who is suspected, why, and whether rightly.")
 _LIVE_WITH_ZONES = (
@@ -47,6 +48,7 @@ _LIVE_WITH_ZONES = (
     MainKey("transfer", "Move the leader to the target, and watch the latencies."),
     *REPAIRS,
     _WHY,
+    _WHAT_IF,
     MainKey("next-pane", "Show more: the node table, the φ matrix and metrics."),
     MainKey("command", "Type any command, such as rtt or set … at. Tab completes it."),
     MainKey("back", "Go back from a zone to the selected node."),
@@ -62,6 +64,7 @@ _BY_SCREEN = {
         CRASH,
         *REPAIRS,
         _WHY,
+        _WHAT_IF,
         _DETECTOR,
         _SLOW_MOTION,
         MainKey("next-pane", "Show more: the node table, the φ matrix and metrics."),
@@ -77,6 +80,7 @@ _BY_SCREEN = {
         MainKey("transfer", "Make the selected node the leader."),
         *REPAIRS,
         _WHY,
+        _WHAT_IF,
         _SLOW_MOTION,
         MainKey("next-pane", "Show replication progress, and what blocks commits."),
         BACK,
@@ -90,6 +94,7 @@ _BY_SCREEN = {
         *REPAIRS,
         MainKey("tune", "Change the gossip fanout or interval."),
         MainKey("why-suspected", "Why? Explain the latest rumor, suspicion or election."),
+        _WHAT_IF,
         _DETECTOR,
         MainKey("next-pane", "Show what each node knows about the others."),
         BACK,
@@ -104,6 +109,7 @@ _BY_SCREEN = {
         MainKey("degrade", "Add latency or packet loss to the selected node."),
         *REPAIRS,
         MainKey("why-suspected", "Why? List the events that led to the suspicion."),
+        _WHAT_IF,
         MainKey("tune", "Change the failure detector or its threshold."),
         MainKey("next-pane", "Show more, such as all four detectors side by side."),
         BACK,
