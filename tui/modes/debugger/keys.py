@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 
 from tui.modes.debugger import picture_keys
 from tui.modes.debugger.state import DebuggerState, RunSource
+from tui.modes.lab.footer import BACK_PRIORITY
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES, SHELL_SCOPES
 from tui.shell.mode import Footer
@@ -291,4 +292,4 @@ def add_back_key(groups: Sequence[Mapping[str, int]], ui: UiState) -> Sequence[M
     if not ui.mode_state(DebuggerState).is_timeline_tab:
         return groups
     *others, last = groups
-    return (*others, {"back": 3, **last})
+    return (*others, {"back": BACK_PRIORITY, **last})

@@ -69,6 +69,7 @@ lazy from tui.modes.lab.copy_text import (
     format_events,
     format_selected_row,  # not needed for the first frame
 )
+lazy from tui.modes.lab.event_clicks import find_clicked_event  # not needed for the first frame
 lazy from tui.modes.lab.questions import ask_about_selection  # not needed for the first frame
 
 if TYPE_CHECKING:
@@ -227,7 +228,7 @@ class LabController(Controller):
                 self._dashboard.show_toast("nothing to apply: no pause needs a more tolerant setting", bad=True)
 
     def describe_response(self, response: CommandResponse) -> str:
-        """Explain the effect of `w` or `i`, in case the user meant `W` or `I`."""
+        """Explain the effect of `w`, `i` or `h`, in case the user meant `W`, `I` or `H`."""
         command, action_name = self._last_key
         if command != response.command or action_name not in SHIFTED_KEYS:
             return ""
@@ -361,9 +362,29 @@ class LabController(Controller):
         return is_timeline_focused(ui) and selected_fault_id(view, ui) != default_id
 
     def click(self, click: Click) -> None:
-        """Select the fault, card, φ cell or node nearest to the click, and inspect the node after a double click."""
-        if click.pane == "faultlist" and (found := _FAULT_ROW.match(click.text)):
+        """Select the clicked event or fault, or else a node. Only the latter changes the target of the fault keys."""
+        if click.pane in LOG_PANES:
+            self._click_event(click)
+        elif click.pane == "faultlist":
+            self._click_fault(click)
+        else:
+            self._click_node(click)
+
+    def _click_event(self, click: Click) -> None:
+        if click.click_count > 1:
+            return  # the first click has scrolled the list, so another event is under the pointer
+        for pane in self._dashboard.visible_panes(click.pane):
+            if group_id := find_clicked_event(self._store.view, self._store.ui, click, pane):
+                self._store.dispatch(LogGroupSelected(group_id))
+
+    def _click_fault(self, click: Click) -> None:
+        if found := _FAULT_ROW.match(click.text):
             self._select_fault(int(found[1]))
+            if click.click_count == 2:
+                self._open_inspector()
+
+    def _click_node(self, click: Click) -> None:
+        """Select the card, φ cell or node nearest to the click, and inspect the node after a double click."""
         if node := self._find_card(click) or find_nearest_node(click.text, click.column, self._store.view.nodes):
             self._node_selected_us = self._store.view.latest_event_us
             if click.pane == "phipicture":

@@ -5,7 +5,8 @@ from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
 from tui.state import HOME_SCREEN, UiState
 
-BACK_PRIORITY = 3  # the first key after the essential ones
+BACK_PRIORITY = 1  # a user who has left the home screen must see the way back, even at 80 columns
+_MENU_PRIORITY_AWAY = 4  # away from the home screen, the keys of that screen matter more
 # The footer's groups of keys. Each maps action names to priorities; a narrow footer keeps the lowest numbers.
 _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     {
@@ -39,7 +40,7 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     },
 )
 # The keys that matter more on the Gossip screen.
-_GOSSIP_PRIORITIES = {"rumour": 1, "detector": 2, "tune": 3, "reenact": 3}
+_GOSSIP_PRIORITIES = {"rumour": 1, "heal-all": 1, "detector": 2, "tune": 3, "reenact": 3}
 # The keys that cut off a zone, and that move the leader there.
 _ZONE_PRIORITIES = {
     "mark-zone": 1,
@@ -50,7 +51,7 @@ _ZONE_PRIORITIES = {
     "crash": 3,
     "rumour": 5,
 }
-_FAULTS_PRIORITIES = {"heal": 1, "rumour": 6, "menu": 4, "inspect": 3}
+_FAULTS_PRIORITIES = {"heal": 1, "heal-all": 1, "create-partition": 3, "rumour": 6, "menu": 4, "inspect": 3}
 _DETECTOR_FOOTER_GROUPS = (
     {"pause": 1, "crash": 2, "isolate": 6, "degrade": 2, "restart": 7},
     {"tune": 1, "undo": 3, "heal-all": 2, "freeze": 4},
@@ -86,8 +87,7 @@ def adapt_escape_key(footer: Footer, ui: UiState) -> Footer:
     if ui.mode_state(LabState).marked_nodes and not is_open:
         return footer._replace(labels={**footer.labels, "back": ("Unmark",)})
     if is_open or ui.screen != HOME_SCREEN or ui.pane != 1 or not ui.follow:
-        # Away from home, the way back matters more than the menu.
-        ranks = {"menu": BACK_PRIORITY + 1}
+        ranks = {"menu": _MENU_PRIORITY_AWAY}
         groups = [{name: max(rank, ranks.get(name, 0)) for name, rank in group.items()} for group in footer.groups]
         return footer._replace(groups=groups)
     groups = [{name: rank for name, rank in group.items() if name != "back"} for group in footer.groups]

@@ -1,10 +1,10 @@
-"""The feedback for `w` and `i`, which change the cluster although the user may have meant `W` or `I`."""
+"""The feedback for `w`, `i` and `h`, which change the cluster although the user may have meant `W`, `I` or `H`."""
 
 from tui.shell.action import Action
 from tui.shell.store import CommandResponse
 
 # By the name of the action without shift.
-SHIFTED_KEYS = {"workload": "W", "isolate": "I"}
+SHIFTED_KEYS = {"workload": "W", "isolate": "I", "heal": "H"}
 
 
 def describe_key_result(action_name: str, response: CommandResponse, shifted: Action | None) -> str:
@@ -14,6 +14,8 @@ def describe_key_result(action_name: str, response: CommandResponse, shifted: Ac
         result = f"{response.line.removesuffix('.')}."
     elif action_name == "isolate":
         result = f"Isolated {argument}. Press u to undo."
+    elif action_name == "heal":
+        result = f"Healed the faults on {argument}."
     elif argument == "off":
         result = "Clients stopped. Press w to restart them."
     else:

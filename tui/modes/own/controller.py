@@ -262,7 +262,7 @@ class ServersController(UserNodeController):
         """Select the server whose name is nearest to the click."""
         nodes = {server.name: server.node for server in self._store.view.servers}
         words = [word for word in re.finditer(r"[\w-]+", click.text) if word[0] in nodes]
-        if words:
+        if words and click.pane != "faultlist":  # there, the text identifies the fault
             nearest = min(words, key=lambda word: abs(word.start() - click.column))
             click = click._replace(text=nodes[nearest[0]])
         super().click(click)

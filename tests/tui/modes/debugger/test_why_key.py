@@ -259,6 +259,18 @@ async def test_clicked_phi_cell_is_explained():
         assert lab.debug_view.command == "why n2 suspected by n4"
 
 
+async def test_answer_has_labeled_columns_of_steps_and_times():
+    turn, _ = suspicions()[0]
+    async with running_lab(size=(80, 24)) as lab:
+        lab.play_until(9.5)
+        claims = await lab.why()
+        await painted(lab.pilot)
+        suspicion = next(claim for claim in claims if isinstance(claim, SuspicionStarted))
+        columns = [line.strip("│▸ ").split()[:2] for line in text_of(lab.app, "debugger_why").splitlines()]
+        assert ["step", "time"] in columns
+        assert [str(suspicion.step), f"{turn.at_us / SECOND:.3f}"] in columns
+
+
 async def test_failed_check_comes_first():
     async with running_lab() as lab:
         lab.play_until(12)

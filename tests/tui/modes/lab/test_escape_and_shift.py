@@ -1,4 +1,4 @@
-"""`esc` goes up one level from every screen, and `w` and `i` say what they did and name `W` and `I`."""
+"""`esc` goes up one level from every screen, and `w`, `i` and `h` say what they did and name `W`, `I` and `H`."""
 
 import pytest
 
@@ -20,7 +20,7 @@ async def press(pilot, *keys):
 
 @pytest.mark.parametrize("key", "23467")
 async def test_one_escape_leaves_a_screen_on_which_nothing_is_open(key):
-    async with running_lab(size=(120, 30)) as lab:
+    async with running_lab(size=(80, 24)) as lab:
         lab.play_until(14)
         await press(lab.pilot, key)
         assert "esc Back" in text_of(lab.app, "keys")
@@ -76,6 +76,8 @@ async def test_escape_closes_a_fold_only_if_the_user_opened_it():
         ("w", "", "Clients stopped. Press w to restart them. For Why, press W (shift)."),
         ("i", "", "Isolated n1. Press u to undo. For What if, press I (shift)."),
         ("i", "the lab is frozen", "isolate n1: the lab is frozen. For What if, press I (shift)."),
+        ("h", "", "Healed the faults on n1. For Heal all, press H (shift)."),
+        ("h", "no fault affects n1", "heal n1: no fault affects n1. For Heal all, press H (shift)."),
     ],
 )
 async def test_key_without_shift_says_how_to_undo_it_and_names_the_shifted_key(key, rejection, feedback):

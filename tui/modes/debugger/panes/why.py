@@ -2,30 +2,38 @@
 
 The pane shows a list of *entries*: either the causes of that row (the events that led to it), or the output of the last
 command, with one entry per output line. An entry wraps over several screen lines. The pane has its own cursor, which is
-on one entry.
+on one entry. A cause starts with its step and its time in seconds, as the diagram shows it.
 """
 
+from cluster.core.types import SECOND
+from cluster.debugger.answers.reasons import Reason
 from cluster.debugger.diagrams.diagram_rows import FOLD, is_first_start, is_violation_row
+from cluster.debugger.user_systems.claims import EntryCited
 from tui.modes.debugger.panes import causality, selection, story
-from tui.modes.debugger.view import DebugView
+from tui.modes.debugger.view import Branch, DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, window_around, wrap_to_rows
 
 WHY_PANE = 3  # the pane's number, as in `UiState.pane`
-_STEP_COLUMN_WIDTH = 8  # in cells
+_OVERFLOW_INDENT = 8  # in cells
+_HEADINGS = ("step", "time")
 # The most screen lines that one entry may take.
-_CAUSE_LINES_MAX = 2  # for a cause
+_CAUSE_LINES_MAX = 3  # for a cause
 _OUTPUT_LINES_MAX = 4  # for command output
 _SELECTED_LINES_MAX = 12  # for the entry under the cursor
 # The minimum pane height for showing "… 3 more lines". In a shorter pane, that text could hide the cursor's entry.
 _OVERFLOW_COUNT_HEIGHT_MIN = 4
+_PINNED_HEADING_HEIGHT_MIN = 6  # the same for a heading that stays while the entries scroll
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the conclusion, if any, and the entries, giving the one under the cursor the most room."""
     if story.is_shown(view, ui):
         return story.rows(view, ui, width, height)
-    entries = _cause_entries(view, ui) if view.reasons or not view.command else _output_entries(view, ui)
+    if view.reasons or not view.command:
+        heading, entries = _cause_entries(view, ui)
+    else:
+        heading, entries = "", _output_entries(view, ui)
     if not entries:
         return fit(wrap_to_rows(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
     selected = min(selection.debugger_state(ui).why_index, len(entries) - 1)
@@ -34,6 +42,9 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         lines += wrap_to_rows(conclusion, width, "accent", lines_max=max(1, height - 2))
     elif view.command:
         lines.append((Span(ui.hide_secrets(view.command), "accent"),))
+    heading_index = len(lines)
+    if heading:
+        lines.append((Span(f" {heading}", "dim"),))
     focus = 0
     for index, (prefix, text) in enumerate(entries):
         marked = index == selected and ui.pane == WHY_PANE
@@ -45,8 +56,11 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         )
         if index == selected > 0:
             focus = min(len(lines) - 1, first + height // 2 - 1)  # show the whole entry, or at least its start
-    shown = window_around(len(lines), focus, height)
-    return fit(_visible_lines(lines, shown.start, height, ui), width, height, ascii=ui.ascii)
+    start = window_around(len(lines), focus, height).start
+    if heading and start > heading_index and height >= _PINNED_HEADING_HEIGHT_MIN:
+        start = window_around(len(lines), focus, height - 1).start - 1
+        lines[start] = lines[heading_index]
+    return fit(_visible_lines(lines, start, height, ui), width, height, ascii=ui.ascii)
 
 
 def explain_missing_causes(view: DebugView, ui: UiState) -> str:
@@ -71,11 +85,27 @@ def explain_missing_causes(view: DebugView, ui: UiState) -> str:
     return f"{explanation} Press ↓ for the next event, then w to explain it."
 
 
-def _cause_entries(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
-    """Return an entry for each cause, as (step number, text)."""
+def _cause_entries(view: DebugView, ui: UiState) -> tuple[str, list[tuple[str, str]]]:
+    """Return the heading of the columns, and an entry for each cause, as (step and time, text)."""
     reasons = causality.why_entries(view, ui)
+    table = [_HEADINGS, *((str(reason.step), _format_time(view.branch, reason)) for reason in reasons)]
+    step_width = max(len(step) for step, _ in table)
+    time_width = max(len(time) for _, time in table)
+    heading, *prefixes = (f"{step:>{step_width}} {time:>{time_width}} " for step, time in table)
     name_servers = view.branch.trace.protocols.name_servers
-    return [_build_entry(name_servers(reason.text), f"{reason.step:>{_STEP_COLUMN_WIDTH - 2}} ") for reason in reasons]
+    texts = [name_servers(reason.text) for reason in reasons]
+    return heading, [_build_entry(text, prefix) for text, prefix in zip(texts, prefixes, strict=True)]
+
+
+def _format_time(branch: Branch, reason: Reason) -> str:
+    """Return the time in seconds, or "" if the trace does not have the step."""
+    if isinstance(reason.claim, EntryCited):  # a request can lie between two steps
+        at_us = reason.claim.at_us
+    elif 0 < reason.step <= branch.step_count and not branch.trace.is_discarded(reason.step):
+        at_us = branch.time_of_step(reason.step)
+    else:
+        return ""
+    return f"{at_us / SECOND:.3f}"
 
 
 def _output_entries(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
@@ -94,7 +124,7 @@ def _visible_lines(lines: list[Row], first_line: int, height: int, ui: UiState) 
     more = len(lines) - first_line - height
     if more > 0 and height >= _OVERFLOW_COUNT_HEIGHT_MIN:
         shown[-1] = (
-            Span(f"{'':{_STEP_COLUMN_WIDTH}}… {count(more + 1, 'more line')}: ", "dim"),
+            Span(f"{'':{_OVERFLOW_INDENT}}… {count(more + 1, 'more line')}: ", "dim"),
             Span("↓" if ui.pane == WHY_PANE else "w ↓", "key"),
         )
     return shown

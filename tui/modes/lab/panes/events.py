@@ -1,5 +1,6 @@
 """The EVENTS pane: the log, newest at the bottom, with similar events grouped."""
 
+from collections.abc import Sequence
 from functools import lru_cache
 
 from cluster.telemetry.reducers.log_lines import display_tag
@@ -62,6 +63,20 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit(
             [[Span(f" no events match {ui.shown_filter!r}" if ui.filter else " no events yet", "dim")]], width, height
         )
+    return [row for _, row in _lay_out(view, ui, lines, width, height)]
+
+
+def find_group(view: ClusterView, ui: UiState, width: int, height: int, row: int) -> int | None:
+    """Return the index in `filtered_groups` of the event that `rows` draws in a row."""
+    groups = filtered_groups(view, ui)
+    drawn = _lay_out(view, ui, groups, width, height) if groups else []
+    return drawn[row][0] if 0 <= row < len(drawn) else None
+
+
+def _lay_out(
+    view: ClusterView, ui: UiState, lines: Sequence[LineGroup], width: int, height: int
+) -> list[tuple[int, Row]]:
+    """Return the visible rows, each with the index of its event."""
     node_width = measure_label_width(view) + 1
     selected = selected_index(lines, ui)
     entries = {
@@ -71,7 +86,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     # Wrapped events need extra rows. Drop the events farthest from the selected one to make room.
     while len(entries) > 1 and sum(map(len, entries.values())) > height:
         del entries[max(entries, key=lambda index: abs(index - selected))]
-    return [row for entry in entries.values() for row in entry][:height]
+    return [(index, row) for index, entry in entries.items() for row in entry][:height]
 
 
 def _render_event(view: ClusterView, group: LineGroup, width: int, node_width: int, *, is_selected: bool) -> list[Row]:

@@ -10,6 +10,7 @@ from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.key_commands import is_workload_stopped
 from tui.modes.lab.panes.fault_preview import target_nodes, target_zone
+from tui.modes.lab.panes.fault_selection import is_timeline_focused
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.modes.lab.state import LabState
 from tui.shell.painting.footer import LAST_COMMAND_LABEL
@@ -66,9 +67,14 @@ def render_target(view: ClusterView, ui: UiState) -> Row:
     if ui.observer:
         return ()
     names = abbreviate_names([view.name_of(node) for node in target_nodes(view, ui)])
+    label: Row = (Span(" target ", "dim"),)
+    style = "cursor" if names else "text"
+    if is_timeline_focused(ui):  # the cursor is on a fault, so name the keys that ignore it
+        label = (Span(" x g i", "key"), *label)
+        style = "text"
     if zone := target_zone(view, ui):
-        return (Span(" target ", "dim"), Span(zone, "cursor"), Span(f" ({names})", "dim"))
-    row: Row = (Span(" target ", "dim"), Span(names or "–", "cursor" if names else "text"))
+        return (*label, Span(zone, style), Span(f" ({names})", "dim"))
+    row: Row = (*label, Span(names or "–", style))
     marked = ui.mode_state(LabState).marked_nodes
     return (*row, Span(f" ({len(marked)} marked)", "dim")) if marked else row
 

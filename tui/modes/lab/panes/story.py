@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from rich.cells import cell_len
 
-from cluster.core.types import Micros
+from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import LabOpened
 from cluster.telemetry.queries.memoize import memoize_last
 from cluster.telemetry.reducers.overload import RECENT_US
@@ -80,7 +80,17 @@ _ACTION_STYLES = {
 }
 
 
+class Pick(NamedTuple):
+    """What a line stands for: an action, or one of its effects."""
+
+    entry: EntryId
+    effect: EffectKind | None = None
+    at_us: Micros = 0  # of the effect
+    subjects: tuple[NodeId, ...] = ()
+
+
 class _Line(NamedTuple):
+    pick: Pick
     time: str
     wordings: tuple[str, ...]  # the most detailed first
     glyph: str
@@ -112,11 +122,37 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     cache = _get_cache(view.story.entries)
     key = (view.lab, view.zones, tuple(view.faults), ui.filter, ui.ascii, width, height)
     if not cache or cache[0][0] != key:
-        blocks = list(_filter_blocks(_build_blocks(view), ui.filter.lower().split()))
+        blocks = _list_blocks(view, ui)
         empty: Row = (Span(f" no events match {ui.shown_filter!r}" if ui.filter else " no events yet", "dim"),)
         drawn = _lay_out(blocks, width, height) if blocks else [empty]
         cache[:] = [(key, fit(drawn, width, height, ascii=ui.ascii))]
     return cache[0][1]
+
+
+def find_pick(view: ClusterView, ui: UiState, width: int, height: int, *, row: int, column: int) -> Pick | None:
+    """Return the action or the effect that `rows` draws at a position. A delay belongs to the effect after it."""
+    blocks = _list_blocks(view, ui)
+    picks: dict[str, Pick] = {}
+
+    # Styles survive wrapping and clipping, and do not affect the layout, so a unique style identifies a line's spans.
+    def tag(line: _Line) -> _Line:
+        style = str(len(picks))
+        picks[style] = line.pick
+        return line._replace(style=style)
+
+    tagged = [block._replace(heading=tag(block.heading), lines=tuple(map(tag, block.lines))) for block in blocks]
+    drawn = _lay_out(tagged, width, height) if tagged else []
+    if not 0 <= row < len(drawn):
+        return None
+    pick = None
+    end = 0
+    for span in drawn[row]:
+        end += cell_len(span.text)
+        if span.style in picks:
+            pick = picks[span.style]
+            if column < end:
+                break
+    return pick
 
 
 def draw_entries(view: ClusterView, entries: Sequence[Entry], width: int, height: int) -> list[Row]:
@@ -157,6 +193,10 @@ def _get_lines_by_entry(lab: LabOpened | None) -> dict[EntryId, tuple[Entry, lis
 # ---- content --------------------------------------------------------------------------------------------------------
 
 
+def _list_blocks(view: ClusterView, ui: UiState) -> list[_Block]:
+    return list(_filter_blocks(_build_blocks(view), ui.filter.lower().split()))
+
+
 def _build_blocks(view: ClusterView) -> Iterator[_Block]:
     entries = view.story.entries
     elected_us = view.leader_terms[-1].began_us if view.leader_terms else None
@@ -195,7 +235,7 @@ def _build_heading(view: ClusterView, entry: Entry) -> _Line:
     style = "paused+bold" if is_pause else _ACTION_STYLES.get(entry.kind, "heading")
     wordings = tuple(describe_action(view, entry, limit) for limit in _NAME_LIMITS[:2])
     keywords = " ".join([entry.kind, *(f"#{fault}" for fault in entry.faults)])
-    return _Line(_format_time(view, entry.at_us), wordings, "", style, keywords=keywords)
+    return _Line(Pick(entry.id), _format_time(view, entry.at_us), wordings, "", style, keywords=keywords)
 
 
 def _format_time(view: ClusterView, at_us: Micros) -> str:
@@ -217,7 +257,7 @@ def _build_lines(view: ClusterView, entry: Entry) -> list[_Line]:
             lines.append(line._replace(wordings=(_count_groups(counted[effect.kind]),), shared_wording=""))
     if entry.waiting:
         verb = pluralize(len(entry.waiting), "lacks", "lack")
-        lines.append(_Line("now", (f"{list_nodes(view, entry.waiting)} {verb} it",), "○ ", ""))
+        lines.append(_Line(Pick(entry.id), "now", (f"{list_nodes(view, entry.waiting)} {verb} it",), "○ ", ""))
     return lines
 
 
@@ -247,6 +287,7 @@ def _build_line(view: ClusterView, entry: Entry, effect: Effect, similar: Sequen
     wordings = [describe_effect(view, effect, limit) for limit in _NAME_LIMITS]
     shared_wording = abbreviate_effect(view, effect)
     return _Line(
+        pick=Pick(entry.id, effect.kind, effect.at_us, effect.subjects),
         time=_format_time(view, effect.at_us) if is_alone else describe_delay(view, entry, effect.at_us),
         wordings=(*wordings, shared_wording or shorten_elections(wordings[-1])),
         glyph=f"{glyph} ",

@@ -14,9 +14,21 @@ from tui.widgets.drawing.spans import clip, count, fit, format_clock, format_num
 
 LINES_PER_ENTRY_MAX = 3
 
+_NumberedRow = tuple[int | None, Row]  # with the index of the entry that it belongs to
+
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return a heading, the entries around the selected one, and the response to the last command."""
+    return fit([row for _, row in _lay_out(view, ui, width, height)], width, height, ascii=ui.ascii)
+
+
+def find_group(view: ClusterView, ui: UiState, width: int, height: int, row: int) -> int | None:
+    """Return the index in `filtered_groups` of the entry that `rows` draws in a row."""
+    drawn = _lay_out(view, ui, width, height)
+    return drawn[row][0] if 0 <= row < len(drawn) else None
+
+
+def _lay_out(view: ClusterView, ui: UiState, width: int, height: int) -> list[_NumberedRow]:
     response = _render_last_response(view, width) if height >= 6 else []
     heading = 1 if height >= 4 else 0
     available = height - len(response)
@@ -27,42 +39,47 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     )
     if not body:
         placeholder = f"No events match “{ui.shown_filter}”." if view.log and ui.filter.split() else "No events yet."
-        body = [(Span(f" {placeholder}", "dim"),)]
+        body = [(None, (Span(f" {placeholder}", "dim"),))]
     head = [_render_heading(view, ui, below, len(groups), width)] if heading else []
-    return fit([*head, *body, *response], width, height, ascii=ui.ascii)
+    return [*_number_rows(None, head), *body, *_number_rows(None, response)]
+
+
+def _number_rows(index: int | None, rows: Sequence[Row]) -> list[_NumberedRow]:
+    return [(index, row) for row in rows]
 
 
 def _render_around_selection(
     groups: Sequence[LineGroup], selected_index: int, view: ClusterView, ui: UiState, width: int, height: int
-) -> tuple[int, list[Row]]:
+) -> tuple[int, list[_NumberedRow]]:
     """Return the number of entries hidden below, and the rows centred on entry `selected_index`."""
     node_width = measure_label_width(view)
     entry = _render_entry(view, groups[selected_index], width, node_width)
-    middle = entry if ui.follow else _with_cursor(entry)
-    before: list[Row] = []
-    after: list[Row] = []
+    middle = _number_rows(selected_index, entry if ui.follow else _with_cursor(entry))
+    before: list[_NumberedRow] = []
+    after: list[_NumberedRow] = []
     low = selected_index
     high = selected_index + 1
     while len(before) + len(middle) + len(after) < height and (low > 0 or high < len(groups)):
         if high < len(groups) and (len(after) < len(before) or low == 0):
-            after += _render_entry(view, groups[high], width, node_width)
+            after += _number_rows(high, _render_entry(view, groups[high], width, node_width))
             high += 1
         else:
             low -= 1
-            before[:0] = _render_entry(view, groups[low], width, node_width)
+            before[:0] = _number_rows(low, _render_entry(view, groups[low], width, node_width))
     overflow = max(0, len(before) + len(middle) + len(after) - height)
     above = min(overflow, len(before))
     return len(groups) - high, [*_truncate_first_entry(before, above), *middle, *after][: max(0, height)]
 
 
-def _truncate_first_entry(rows: list[Row], excess_rows: int) -> list[Row]:
+def _truncate_first_entry(rows: list[_NumberedRow], excess_rows: int) -> list[_NumberedRow]:
     """Drop `excess_rows` rows from the end of the first entry, so that its time and node stay visible."""
-    entry = next((index for index, row in enumerate(rows[1:], 1) if row[0].text == " "), len(rows))
+    entry = sum(index == rows[0][0] for index, _ in rows)
     if not excess_rows or entry <= excess_rows:
         return rows[excess_rows:]
-    *kept, last = rows[: entry - excess_rows]
+    *kept, (index, last) = rows[: entry - excess_rows]
     text, style = last[-1]
-    return [*kept, (*last[:-1], Span(f"{text.rstrip()[:-1]}…", style)), *rows[entry:]]
+    truncated = (*last[:-1], Span(f"{text.rstrip()[:-1]}…", style))
+    return [*kept, (index, truncated), *rows[entry:]]
 
 
 def _with_cursor(entry: Sequence[Row]) -> list[Row]:

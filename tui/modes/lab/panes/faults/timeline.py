@@ -123,7 +123,12 @@ class _Timeline:
         total = max(self._view.faults_total, len(self._faults))
         if shown < total:
             return Span(" ↑↓ ", "key"), Span(f"{shown} of {total:,} shown", "axis")
-        return (Span(" ↑↓ ", "key"), Span("select", "axis")) if total > 1 else ()
+        if total <= 1:
+            return ()
+        keys = ["W"] if self._ui.observer else ["h", "W"]
+        if not self._view.has_user_nodes:
+            keys.append("I")
+        return Span(" ↑↓ ", "key"), Span("select for ", "axis"), Span(" ".join(keys), "key")
 
     def _draw_fault(self, chart: Chart, fault: Fault) -> Row:
         display = FAULT_DISPLAYS.get(fault.start.kind, _OTHER_FAULT)
