@@ -11,7 +11,8 @@ from tui.modes.lab.panes.faults import journal
 from tui.modes.lab.panes.log_groups import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, group_ids
 from tui.modes.lab.state import GroupId
-from tui.shell.controller import Click, PaneSize
+from tui.shell.controller import Click
+from tui.shell.dashboard import PaneSize
 from tui.state import UiState
 
 # The kinds of log line that report each effect. The log has no line for the others, such as an outage.
