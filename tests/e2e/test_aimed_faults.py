@@ -110,6 +110,9 @@ async def test_fault_that_never_strikes_makes_the_run_vacuous(tmp_path):
         assert (await lab.run("heal")).detail.endswith("cancelled 1 waiting fault")
         report = await lab.finish()
     assert report.verdict == "vacuous"
-    assert report.reason.endswith(
+    miss = (
+        """'crash shop after "DELETE /charges"' never struck: """
         "no later request matched `DELETE /charges`; without their values, its target sent `POST /charges/?`"
     )
+    stall = report.details["notes"][-1:] if report.details["stall"] else []  # a loaded host can stall in any run
+    assert report.reason == "; ".join([f"vacuous run: {miss}", *stall])

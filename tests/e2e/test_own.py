@@ -103,6 +103,11 @@ def test_failed_operations_violate_total_availability(runtime):
         await wait_for_successes(lab, 10)
         await lab.order("crash n1")
         await lab.until(lambda view: view.ops.failed)
+        # If the last few operations happened to fail, the run would wait for recovery, and say so on stderr.
+        await lab.order("heal")
+        await lab.until(lambda view: (view.nodes["n1"].process, view.nodes["n1"].epoch) == ("up", 2))
+        await wait_for_successes(lab, 1)  # the next count can still include operations from before the restart
+        await wait_for_successes(lab, 1)
 
     report = own(runtime, "-n", "2", "-w", "echo", "--availability", "total", operate=operate)
     assert (report["checks"]["availability"]["state"], report["checks"]["echo"]["state"]) == ("violated", "ok")
