@@ -30,7 +30,8 @@ class Limits(NamedTuple):
         download_burst: The number of downloads that may be requested at once.
         send_buffer_bytes: The kernel's send buffer for one connection. A viewer skips frames while it is full.
         send_queue_bytes: Unsent data for one viewer outside the kernel. A viewer that exceeds it is disconnected.
-        ping_interval_s: The time between pings, which also keep a proxy from closing an idle connection.
+        ping_interval_s: The time between pings. A page that receives nothing for four intervals marks its screen as
+            stale, which must happen within 5 s.
         missed_pings: The number of consecutive unanswered pings after which a viewer is disconnected.
     """
 
@@ -47,8 +48,8 @@ class Limits(NamedTuple):
     download_burst: int = 20
     send_buffer_bytes: int = 65_536
     send_queue_bytes: int = 4_194_304
-    ping_interval_s: float = 15.0
-    missed_pings: int = 4
+    ping_interval_s: float = 1.0
+    missed_pings: int = 60
 
 
 class RateLimiter:

@@ -2,8 +2,10 @@
 
 Each link is for one role or person.
 
-Invariant: a token appears only in the fragment of `Link.url`. Browsers do not send fragments in HTTP requests, so
-proxies cannot log it.
+Invariants:
+- A token appears only in the fragment of `Link.url`. Browsers do not send fragments in HTTP requests, so proxies cannot
+  log it.
+- A connection replaces another only if it has both the same token and the same secret tab ID.
 """
 
 import hashlib
@@ -14,7 +16,7 @@ from typing import Final
 
 from tui.web.limits import Limits, RateLimiter
 from tui.web.messages import CloseCode
-from tui.web.viewer import Handler, Viewer
+from tui.web.viewer import Connection, Handler, Tab, Viewer
 
 TOKEN_BYTES: Final = 16
 # How many revoked tokens are remembered. An older revoked token is reported as invalid instead of as revoked.
@@ -47,6 +49,7 @@ class Link:
         self.downloads = downloads
         self.viewers_max = viewers_max
         self.viewers: list[Viewer] = []
+        self._tabs: dict[bytes, Tab] = {}  # by the digest of the ID, least recently connected first
         self.download_rate = RateLimiter(table.limits.downloads_per_s, table.limits.download_burst)
         self.token = secrets.token_hex(TOKEN_BYTES)  # "" after `revoke`
 
@@ -54,6 +57,30 @@ class Link:
     def url(self) -> str:
         """The secret URL, or "" if the link is revoked."""
         return f"{self._table.base_url}#{self.token}" if self.token else ""
+
+    def admit(self, connection: Connection, tab_id: str) -> Viewer | None:
+        """Add a viewer in place of any earlier connection of its tab. Return None if there are too many viewers."""
+        key = _digest(tab_id)
+        tab = self._tabs.get(key) or Tab()
+        for replaced in [viewer for viewer in self.viewers if viewer.tab is tab]:
+            self.viewers.remove(replaced)
+            replaced.close(CloseCode.REPLACED)
+        if len(self.viewers) >= self.viewers_max or len(self._table.viewers) >= self._table.limits.viewers:
+            return None
+        viewer = Viewer(connection, tab)
+        self.viewers.append(viewer)
+        if tab_id:
+            self._tabs.pop(key, None)
+            self._tabs[key] = tab
+            self._forget_old_tabs()
+        return viewer
+
+    def _forget_old_tabs(self) -> None:
+        """Keep at most `viewers_max` disconnected tabs, which is enough for all viewers to reconnect at once."""
+        connected = {viewer.tab for viewer in self.viewers}
+        disconnected = [key for key, tab in self._tabs.items() if tab not in connected]
+        for key in disconnected[: -self.viewers_max]:
+            del self._tabs[key]
 
     def revoke(self) -> None:
         """Invalidate the token and disconnect the link's viewers."""
@@ -67,6 +94,7 @@ class Link:
         if self.token:
             self._table.record_revocation(self.token)
         self.token = token
+        self._tabs.clear()
         viewers = self.viewers
         self.viewers = []
         for viewer in viewers:

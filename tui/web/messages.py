@@ -32,6 +32,7 @@ class CloseCode(IntEnum):
     FULL = 4004
     RATE_LIMITED = 4005
     READ_ONLY = 4006
+    REPLACED = 4007
 
 
 class _Message(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag=str.lower):
@@ -42,9 +43,15 @@ class _Message(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag=str.
 
 
 class Hello(_Message, frozen=True):
-    """The first message of a connection."""
+    """The first message of a connection.
+
+    Attributes:
+        tab: A random secret that the page repeats when it reconnects, so that the new connection replaces its old one.
+            It is "" for a client that does not reconnect.
+    """
 
     token: str = ""
+    tab: Annotated[str, msgspec.Meta(pattern=r"\A(?:[0-9a-f]{32})?\Z")] = ""
 
 
 class Pong(_Message, frozen=True):
@@ -120,6 +127,7 @@ class Page(_Message, frozen=True):
         title: The title of the browser tab, which is repeated in the page's status bar.
         banner: A line of text in the status bar.
         accepts_input: Whether the viewer may send an `Input`. The server enforces this.
+        is_typing: Whether a prompt is open, so that characters are text instead of commands.
         downloads: The names of the files that get a download button. A button grants no access: the server allows only
             the files in `tui.web.links.Link.downloads`.
         caption: The caption of a talk. It is repeated as ordinary text, because a phone makes the screen's text tiny.
@@ -128,12 +136,24 @@ class Page(_Message, frozen=True):
     title: str = "faultline"
     banner: str = ""
     accepts_input: bool = False
+    is_typing: bool = False
     downloads: tuple[str, ...] = ()
     caption: str = ""
 
 
 class Ping(_Message, frozen=True):
-    """A liveness check. The WebSocket protocol's own pings are invisible to the page's script."""
+    """A liveness check. The WebSocket protocol's own pings are invisible to the page's script.
+
+    The first ping of a connection directly follows its `Page`.
+
+    Attributes:
+        interval_s: The time until the next ping.
+        inputs: The number of `Input` messages that the server has handled from this tab, on all of its connections.
+            After a reconnection, the page learns from it which of them were lost.
+    """
+
+    interval_s: float
+    inputs: int
 
 
 class Bell(_Message, frozen=True):

@@ -49,11 +49,23 @@ class Handler:
         """Release the viewer's resources. Called exactly once."""
 
 
-class Viewer:
-    """A browser tab that displays one channel at a time."""
+class Tab:
+    """The state of a browser tab that outlasts its connections.
 
-    def __init__(self, connection: Connection) -> None:
+    Attributes:
+        inputs: The number of input messages received from the tab.
+    """
+
+    def __init__(self) -> None:
+        self.inputs = 0
+
+
+class Viewer:
+    """One connection of the browser tab `tab`. It displays one channel at a time."""
+
+    def __init__(self, connection: Connection, tab: Tab) -> None:
         self._connection = connection
+        self.tab = tab
         self._channel: Channel | None = None
         self._page: Page | None = None
         self._has_accepted_input = False
@@ -96,6 +108,7 @@ class Viewer:
         """Pass a message to `handler` if the viewer may send input. Disconnect a read-only viewer that sends input."""
         if self.is_closed:
             return
+        self.tab.inputs += 1
         if self.page.accepts_input:
             self._dispatch_input(message, handler)
         elif not self._has_accepted_input:  # otherwise the input may have been sent before the page changed

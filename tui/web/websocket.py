@@ -20,12 +20,11 @@ from cluster.core.errors import ProtocolError
 from tui.web.limits import Limits, RateLimiter
 from tui.web.links import Link, LinkTable
 from tui.web.messages import CloseCode, Hello, PageMessage, Ping, Pong, Text, decode_message
-from tui.web.viewer import Handler, Viewer
+from tui.web.viewer import Handler, Tab, Viewer
 
 # The time that a peer has to acknowledge a close message before its connection is aborted.
 CLOSE_TIMEOUT_S: Final = 1.0
 _FINAL_TEXT_FRAME: Final = 0x81
-_PING: Final = msgspec.json.encode(Ping())
 
 
 class WebSocketConnection:
@@ -71,32 +70,28 @@ class WebSocketConnection:
             on_authenticated: Called once the browser has been admitted.
         """
         try:
-            link = await self._authenticate(table)
-            if link is not None:
-                on_authenticated()
-                await self._serve_viewer(link, table)
+            hello = await self._receive()
+            if not isinstance(hello, Hello):
+                hello = Hello()
+            link = table.find(hello.token)
+            if link is None:
+                self.close(CloseCode.REVOKED if table.is_revoked(hello.token) else CloseCode.INVALID_TOKEN)
+            elif (viewer := link.admit(self, hello.tab)) is None:
+                self.close(CloseCode.FULL)
+            else:
+                await self._serve_viewer(viewer, link, table, on_authenticated)
         finally:
             await self._finish()
 
-    async def _authenticate(self, table: LinkTable) -> Link | None:
-        """Return the link for the first message's token, or close the connection and return None."""
-        hello = await self._receive()
-        token = hello.token if isinstance(hello, Hello) else ""
-        link = table.find(token)
-        if link is None:
-            self.close(CloseCode.REVOKED if table.is_revoked(token) else CloseCode.INVALID_TOKEN)
-        elif len(link.viewers) >= link.viewers_max or len(table.viewers) >= self._limits.viewers:
-            self.close(CloseCode.FULL)
-        return link if self._close_code is None else None
-
-    async def _serve_viewer(self, link: Link, table: LinkTable) -> None:
-        viewer = Viewer(self)
+    async def _serve_viewer(
+        self, viewer: Viewer, link: Link, table: LinkTable, on_authenticated: Callable[[], None]
+    ) -> None:
         handler = Handler()
-        link.viewers.append(viewer)
-        self._ping_timer = self._loop.call_later(self._limits.ping_interval_s, self._ping)
         try:
+            on_authenticated()
             handler = link.connect(viewer)
             viewer.set_page(viewer.page)  # the page waits for this message, even if `connect` has set nothing
+            self._ping(viewer.tab)
             table.notify()
             while (message := await self._receive()) is not None:
                 if isinstance(message, Hello):
@@ -107,7 +102,8 @@ class WebSocketConnection:
                     viewer.dispatch(message, handler)
                     await asyncio.sleep(0)  # `receive` does not yield while messages are buffered
         finally:
-            self._ping_timer.cancel()
+            if self._ping_timer is not None:
+                self._ping_timer.cancel()
             viewer.close(CloseCode.INTERNAL_ERROR)  # takes effect only if the connection is still open
             if viewer in link.viewers:
                 link.viewers.remove(viewer)
@@ -145,13 +141,14 @@ class WebSocketConnection:
             self.close(CloseCode.RATE_LIMITED)
         return message if self._close_code is None else None
 
-    def _ping(self) -> None:
+    def _ping(self, tab: Tab) -> None:
         if self._missed_pings >= self._limits.missed_pings:
             self._transport.abort()
             return
         self._missed_pings += 1
-        self.send(_PING)
-        self._ping_timer = self._loop.call_later(self._limits.ping_interval_s, self._ping)
+        interval_s = self._limits.ping_interval_s
+        self.send(msgspec.json.encode(Ping(interval_s, tab.inputs)))
+        self._ping_timer = self._loop.call_later(interval_s, self._ping, tab)
 
     async def _finish(self) -> None:
         """Send the close code, and release the socket even if the peer has stopped reading."""

@@ -11,6 +11,7 @@ from playwright.async_api import ConsoleMessage, Page, async_playwright, expect
 from tests.programs import require
 
 TIMEOUT_MS = 90_000  # only for hangs
+PHONE = {"width": 390, "height": 664, "pixel_ratio": 3, "is_mobile": True, "has_touch": True}
 FLAGS = (
     "--disable-background-networking",
     "--disable-component-update",
@@ -92,5 +93,5 @@ async def wait_for_text(page: Page, text: str, timeout_ms: int = TIMEOUT_MS) -> 
 
 
 async def wait_for_state(page: Page, state: str) -> None:
-    """Wait for a state of the connection: "connected", "reconnecting", "invalid", "revoked", "ended" or "replaced"."""
+    """Wait for a state of the connection, such as "connected", "reconnecting", "unreachable", "revoked" or "ended"."""
     await expect(page.locator("body")).to_have_attribute("data-state", state, timeout=TIMEOUT_MS)

@@ -3,11 +3,16 @@
 import json
 import ssl
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from typing import Any
 from urllib.parse import urlsplit
 
 import aiohttp
+
+from tui.web.limits import Limits
+
+# Deadlines that a busy machine cannot reach, at the server and in the page. The tests of these deadlines set their own.
+PATIENT = Limits(pending_s=600, ping_interval_s=600)
 
 
 class Client:
@@ -16,6 +21,7 @@ class Client:
     Attributes:
         received: Every message so far, as JSON text.
         page: The fields of the latest `Page` message.
+        ping: The fields of the latest `Ping` message.
         rows: The runs of each row of the screen.
     """
 
@@ -23,6 +29,7 @@ class Client:
         self.socket = socket
         self.received: list[str] = []
         self.page: dict[str, Any] = {}
+        self.ping: dict[str, Any] = {}
         self.rows: list[list[list[Any]]] = []
 
     @property
@@ -47,7 +54,9 @@ class Client:
         if message["type"] == "page":
             self.page = message
         elif message["type"] == "ping":
-            await self.send("pong")
+            self.ping = message
+            with suppress(ConnectionError):  # the server may have closed the connection since it sent the ping
+                await self.send("pong")
         elif message["type"] == "frame":
             self.rows = (self.rows + [[]] * message["rows"])[: message["rows"]]
             for y, runs in message["changed"]:
@@ -70,7 +79,12 @@ class Client:
 
 @asynccontextmanager
 async def connect(
-    url: str, *, headers: dict[str, str] | None = None, tls: ssl.SSLContext | None = None, hello: bool = True
+    url: str,
+    *,
+    headers: dict[str, str] | None = None,
+    tls: ssl.SSLContext | None = None,
+    hello: bool = True,
+    tab: str = "",
 ) -> AsyncIterator[Client]:
     """Connect to a link as its page does. `headers` are added to the request, and `hello=False` sends no token."""
     base, _, token = url.partition("#")
@@ -82,7 +96,7 @@ async def connect(
     ):
         client = Client(socket)
         if hello:
-            await client.send("hello", token=token)
+            await client.send("hello", token=token, tab=tab)
         yield client
 
 

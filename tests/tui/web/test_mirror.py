@@ -19,7 +19,7 @@ from tests.tui.running_app import painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy
 from tests.tui.shell.test_quitting import question
 from tests.tui.web.browser import TIMEOUT_MS, Browser, in_browser_loop
-from tests.tui.web.client import Client, connect
+from tests.tui.web.client import PATIENT, Client, connect
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.talk.controller import Presentation
 from tui.modes.talk.mode import TalkMode
@@ -27,7 +27,6 @@ from tui.shell.menu import MenuEntry
 from tui.state import UiState
 from tui.terminal.snapshot import render_text
 from tui.web.host.mode import MirrorMode
-from tui.web.limits import Limits
 from tui.web.links import Link, LinkTable
 from tui.web.messages import CloseCode
 from tui.web.server import serve
@@ -57,7 +56,7 @@ class Host(NamedTuple):
 
 @asynccontextmanager
 async def shared_dashboard(state_dir: Path | None = None, *, has_lab: bool = True) -> AsyncIterator[Host]:
-    async with serve(ShareSettings(), Limits(pending_s=600, ping_interval_s=600)) as links:
+    async with serve(ShareSettings(), PATIENT) as links:
         mode = MirrorMode(links)
         options = DashboardOptions([mode], state_dir=state_dir, load_menu=lambda: [ENTRY])
         app = FaultlineApp(FakeSession(), healthy(), UiState(has_lab=has_lab), dashboard_options=options)
@@ -71,7 +70,7 @@ async def shared_dashboard(state_dir: Path | None = None, *, has_lab: bool = Tru
 async def test_phone_gets_the_caption_of_a_talk_as_text(browser: Browser, tmp_path: Path) -> None:
     talk = load_talk(str(FIFTH / "talk.toml"))
     path = recording_path(talk, unpacked("rehearsal.tar.gz", tmp_path, FIFTH) / "runs")
-    async with serve(ShareSettings(), Limits(pending_s=600, ping_interval_s=600)) as links:
+    async with serve(ShareSettings(), PATIENT) as links:
         mirror = MirrorMode(links)
         options = DashboardOptions([TalkMode(Presentation(talk, None, RecordedPerformance(talk, path))), mirror])
         app = FaultlineApp(FakeSession(), healthy(), UiState(screen="talk", has_lab=False), dashboard_options=options)

@@ -16,15 +16,14 @@ from rich.style import Style
 from tests.architecture.source import CHECKOUT
 from tests.programs import needs, require
 from tests.tui.web.browser import Browser, in_browser_loop, screen_lines, wait_for_state, wait_for_text
+from tests.tui.web.client import PATIENT
 from tests.tui.web.sample_screen import SampleScreen
-from tui.web.limits import Limits
 from tui.web.messages import CloseCode, Page
 from tui.web.server import serve
 from tui.web.settings import ShareSettings, parse_public_url
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.processes, in_browser_loop]
 
-PATIENT = Limits(pending_s=600)
 MARKUP = "<img src=x onerror=alert(1)>"
 
 

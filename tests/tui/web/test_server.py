@@ -12,10 +12,9 @@ import aiohttp
 import pytest
 
 from cluster.core.errors import UsageError
-from tests.tui.web.client import connect, download
+from tests.tui.web.client import PATIENT, connect, download
 from tests.tui.web.sample_screen import SampleScreen
 from tui.tools.bench.share_viewers import connect_stalled_viewer
-from tui.web.limits import Limits
 from tui.web.links import Link
 from tui.web.messages import CloseCode, Page
 from tui.web.server import SECURITY_HEADERS, serve
@@ -24,8 +23,7 @@ from tui.web.viewer import Handler, Viewer
 
 pytestmark = pytest.mark.exhaustive
 
-# Deadlines that a busy machine cannot reach. The tests of these deadlines set their own.
-PATIENT = Limits(pending_s=600, ping_interval_s=600)
+TAB = "a" * 32
 INTERACTIVE = Page(accepts_input=True)
 INPUTS = [
     ({"type": "key", "key": "ctrl+z"}, ("key", "ctrl+z", "")),
@@ -334,6 +332,55 @@ async def test_viewer_limit_applies_until_a_viewer_leaves(scope: str) -> None:
         assert await screen.inputs.get() == ("disconnect",)
         async with connect(link.url) as third:
             await third.wait_for_text("first screen")
+
+
+async def test_reconnection_replaces_its_old_connection_and_learns_which_inputs_arrived() -> None:
+    screen = SampleScreen(page=INTERACTIVE)
+    async with shared(screen, viewers=1) as link, AsyncExitStack() as stack:
+        old = await stack.enter_async_context(connect(link.url, tab=TAB))
+        for inputs in (1, 2, 3):
+            await old.send("text", text="a")
+            while (await screen.inputs.get())[0] != "key":
+                pass
+            new = await stack.enter_async_context(connect(link.url, tab=TAB))
+            assert await old.wait_for_close() == CloseCode.REPLACED
+            await new.wait_for_text("first screen")
+            assert (new.ping["inputs"], len(link.viewers)) == (inputs, 1)
+            old = new
+
+
+@pytest.mark.parametrize(
+    ("first_tab", "second_tab", "is_same_link"),
+    [(TAB, "b" * 32, True), (TAB, "", True), ("", "", True), (TAB, TAB, False)],
+    ids=["other tab", "no tab", "both without a tab", "other link"],
+)
+async def test_only_the_same_tab_of_the_same_link_replaces_a_connection(
+    first_tab: str, second_tab: str, is_same_link: bool
+) -> None:
+    screen = SampleScreen()
+    async with serve(ShareSettings(), PATIENT._replace(viewers=1)) as links:
+        ann, bob = links.add("Ann", screen.connect), links.add("Bob", screen.connect)
+        async with connect(ann.url, tab=first_tab) as first:
+            await first.wait_for_text("first screen")
+            async with connect(ann.url if is_same_link else bob.url, tab=second_tab) as second:
+                assert await second.wait_for_close() == CloseCode.FULL
+            screen.set_line(0, "still connected")
+            await first.wait_for_text("still connected")
+
+
+async def test_only_the_latest_disconnected_tabs_are_remembered() -> None:
+    screen = SampleScreen(page=INTERACTIVE)
+    async with serve(ShareSettings(), PATIENT) as links:
+        link = links.add("Ann", screen.connect, viewers_max=1)
+        known_inputs = []
+        for letter in "abacda":
+            async with connect(link.url, tab=letter * 32) as client:
+                await client.wait_for_text("first screen")
+                known_inputs.append(client.ping["inputs"])
+                await client.send("key", key="up")
+                assert await screen.inputs.get() == ("key", "up", "")
+            assert await screen.inputs.get() == ("disconnect",)
+    assert known_inputs == [0, 0, 1, 0, 0, 0]
 
 
 @pytest.mark.parametrize("uses_tls", [False, True])

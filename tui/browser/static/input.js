@@ -61,7 +61,7 @@ export class Input {
     });
     new ResizeObserver(() => {
       clearTimeout(this.#resizeTimer);
-      this.#resizeTimer = setTimeout(() => this.#sendSize(), COALESCE_MS);
+      this.#resizeTimer = setTimeout(() => this.sendSize(), COALESCE_MS);
     }).observe(viewport);
   }
 
@@ -74,7 +74,7 @@ export class Input {
     this.#keyboard.disabled = !isEnabled;
     this.#touchKeys.hidden = !isEnabled;
     this.focus();
-    this.#sendSize();
+    this.sendSize();
   }
 
   focus() {
@@ -82,7 +82,7 @@ export class Input {
     if (!matchMedia("(pointer: coarse)").matches) this.#keyboard.focus({ preventScroll: true });
   }
 
-  #sendSize() {
+  sendSize() {
     const { columns, rows } = this.#screen.preferredSize();
     this.#send({ type: "resize", columns: clamp(columns, COLUMNS), rows: clamp(rows, ROWS) });
   }
@@ -95,7 +95,7 @@ export class Input {
       // The console uses the tab key, so the buttons need another key.
       event.preventDefault();
       if (isOnButton) this.focus();
-      else document.querySelector("footer button")?.focus();
+      else [...document.querySelectorAll("#retry, footer button")].find((button) => button.offsetParent)?.focus();
       return;
     }
     if (isOnButton) return;
@@ -135,6 +135,7 @@ export class Input {
   }
 
   #onClick(event) {
+    if (event.target.closest("#notice")) return;
     if (event.detail === 1 && getSelection().toString()) return; // the end of a drag that selected text
     const cell = this.#cellAt(event);
     if (cell !== null) this.#send({ type: "click", ...cell, count: clamp(event.detail, { min: 1, max: 3 }) });

@@ -2,37 +2,51 @@
 //
 // The token is the fragment of the page's URL. It is sent only in the first WebSocket message and in the
 // Authorization header of a download, never in a URL.
+//
+// A lost network closes no connection, so the page also watches for silence. The server sends pings even while the
+// screen does not change.
 
 import { Input } from "./input.js";
+import { Outbox } from "./outbox.js";
 import { Screen } from "./screen.js";
 
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 5000;
-// The server sends a ping every 15 s, so a longer silence means that the connection is lost.
-const SILENCE_MAX_MS = 40000;
+// With a ping each second, a lost connection is marked within 5 s, but a delay of 3 s does no harm.
+const SILENT_PING_INTERVALS_MAX = 4;
+// The handshakes and the first, whole frame take longer on a slow network. The screen is not shown as live until then.
+const CONNECT_TIMEOUT_MS = 10000;
+// A host that was killed looks the same as a lost network. This outlasts a tunnel or a change of network.
+const GIVE_UP_MINUTES = 2;
 const ERROR_BANNER_MS = 5000;
 
 // The state and the notice for each close code of tui/web/messages.py after which the page does not reconnect.
 const FINAL_STATES = {
   4001: ["invalid", "This link is incomplete or belongs to another session. Ask the host for the current link."],
   4002: ["revoked", "The host has revoked this link. Ask the host for a new one."],
-  4003: ["ended", "The session has ended."],
+  4003: ["ended", "The host has ended the session. This screen is no longer live."],
   4006: ["disconnected", "This link is read-only. Reload the page to continue watching."],
 };
 const RETRY_NOTICES = {
   4004: "The session has reached its viewer limit. Retrying…",
   4005: "Input was sent too quickly. Reconnecting…",
 };
-const LOST_NOTICE = "Cannot reach the host, which may have stopped. Reconnecting…";
+const UNREACHABLE_NOTICE = `No connection to the host for ${GIVE_UP_MINUTES} minutes. The session has probably ended.`;
 
 const element = (id) => document.getElementById(id);
 const token = location.hash.slice(1);
+// Only in memory: a duplicated tab inherits the session storage, and the two tabs would replace each other.
+const tab = [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 const screen = new Screen();
-const input = new Input(screen, send);
+const outbox = new Outbox(send);
+const input = new Input(screen, (message) => outbox.send(message));
 let socket = null;
 let page = null;
 let retryMs = RETRY_MIN_MS;
+let silenceMaxMs = CONNECT_TIMEOUT_MS;
 let silenceTimer = null;
+let lastReceived = null; // a Date
+let unreachableSinceMs = null;
 
 function send(message) {
   if (socket?.readyState === WebSocket.OPEN) socket.send(JSON.stringify(message));
@@ -42,7 +56,7 @@ function connect() {
   const url = new URL("socket", location.href);
   url.protocol = location.protocol === "https:" ? "wss:" : "ws:";
   socket = new WebSocket(url);
-  socket.onopen = () => send({ type: "hello", token });
+  socket.onopen = () => send({ type: "hello", token, tab });
   socket.onmessage = (event) => receive(JSON.parse(event.data));
   socket.onclose = (event) => disconnect(event.code);
   restartSilenceTimer();
@@ -50,39 +64,82 @@ function connect() {
 
 function restartSilenceTimer() {
   clearTimeout(silenceTimer);
-  silenceTimer = setTimeout(disconnect, SILENCE_MAX_MS);
+  silenceTimer = setTimeout(disconnect, isInState("connected") ? silenceMaxMs : CONNECT_TIMEOUT_MS);
 }
 
+/** Handle the end of the connection. `code` is its close code, or undefined if it has only become silent. */
 function disconnect(code) {
   clearTimeout(silenceTimer);
   socket.onopen = socket.onmessage = socket.onclose = null;
   socket.close();
-  input.setEnabled(false);
+  outbox.suspend();
   for (const button of document.querySelectorAll("footer button")) button.disabled = true;
   if (code in FINAL_STATES) {
+    input.setEnabled(false);
     showState(...FINAL_STATES[code]);
     return;
   }
-  showState("reconnecting", RETRY_NOTICES[code] ?? LOST_NOTICE);
+  if (code in RETRY_NOTICES) unreachableSinceMs = null;
+  unreachableSinceMs ??= Date.now();
+  if (Date.now() - unreachableSinceMs >= GIVE_UP_MINUTES * 60000) {
+    showState("unreachable", UNREACHABLE_NOTICE);
+    return;
+  }
+  showState("reconnecting", RETRY_NOTICES[code] ?? describeLoss());
+  if (code === undefined) {
+    connect(); // the silence was the wait
+    return;
+  }
   // The random factor keeps the viewers from all reconnecting at the same moment.
   setTimeout(connect, retryMs * (0.5 + Math.random()));
   retryMs = Math.min(RETRY_MAX_MS, retryMs * 2);
 }
 
+function describeLoss() {
+  if (lastReceived === null) return "Cannot reach the host. Retrying…";
+  const kept = page?.is_typing ? " Your text is kept." : "";
+  return `This screen is stale: no data from the host since ${lastReceived.toLocaleTimeString()}.${kept} Reconnecting…`;
+}
+
+function retryIfUnreachable() {
+  if (!isInState("unreachable") || document.hidden) return;
+  unreachableSinceMs = null;
+  retryMs = RETRY_MIN_MS;
+  showState("reconnecting", describeLoss());
+  connect();
+}
+
 function receive(message) {
-  restartSilenceTimer();
-  if (message.type === "frame") {
-    retryMs = RETRY_MIN_MS;
-    screen.update(message);
-  } else if (message.type === "page") showPage(message);
-  else if (message.type === "ping") send({ type: "pong" });
+  lastReceived = new Date();
+  unreachableSinceMs = null;
+  if (message.type === "frame") showFrame(message);
+  else if (message.type === "page") showPage(message);
+  else if (message.type === "ping") answerPing(message);
   else if (message.type === "bell") ringBell();
+  restartSilenceTimer();
+}
+
+function answerPing(ping) {
+  silenceMaxMs = ping.interval_s * 1000 * SILENT_PING_INTERVALS_MAX;
+  send({ type: "pong" });
+  if (outbox.confirm(ping.inputs, page)) input.sendSize();
+}
+
+function showFrame(frame) {
+  retryMs = RETRY_MIN_MS;
+  screen.update(frame);
+  if (!isInState("connected")) showState("connected", "");
+}
+
+function isInState(state) {
+  return document.body.dataset.state === state;
 }
 
 function showState(state, notice) {
   document.body.dataset.state = state;
   element("state").textContent = state === "connected" && !page.accepts_input ? "read-only" : state;
-  element("notice").textContent = notice;
+  // A screen reader repeats the notice whenever it is assigned.
+  if (element("notice-text").textContent !== notice) element("notice-text").textContent = notice;
 }
 
 function showPage(message) {
@@ -92,7 +149,6 @@ function showPage(message) {
   element("caption").hidden &&= !page.caption; // it stays between steps, so that the screen keeps its size
   element("caption").textContent = page.caption;
   showDownloadButtons(page.downloads);
-  showState("connected", "");
   input.setEnabled(page.accepts_input);
 }
 
@@ -135,6 +191,9 @@ function ringBell() {
 }
 
 document.addEventListener("visibilitychange", () => (document.title = page?.title ?? document.title));
+document.addEventListener("visibilitychange", retryIfUnreachable);
+window.addEventListener("online", retryIfUnreachable);
+element("retry").addEventListener("click", retryIfUnreachable);
 // Opening a new link in the same tab changes only the fragment, which does not load the page again.
 window.addEventListener("hashchange", () => location.reload());
 connect();

@@ -7,6 +7,7 @@ from typing import Any
 
 from tui.web.drill.shared import SharedDrill
 from tui.web.drill.site import DrillSite
+from tui.web.limits import Limits
 from tui.web.server import serve
 from tui.web.settings import ShareSettings
 from tui.widgets.themes import ThemeStyles
@@ -14,7 +15,11 @@ from tui.widgets.themes import ThemeStyles
 
 @asynccontextmanager
 async def serve_team_drill(
-    shared: SharedDrill, settings: ShareSettings, styles: ThemeStyles, on_error: Callable[[Exception], None]
+    shared: SharedDrill,
+    settings: ShareSettings,
+    styles: ThemeStyles,
+    on_error: Callable[[Exception], None],
+    limits: Limits | None = None,
 ) -> AsyncIterator[DrillSite]:
     """Serve the drill, which runs once someone starts it. Leaving the block cancels a drill that is still running.
 
@@ -39,7 +44,7 @@ async def serve_team_drill(
         task.add_done_callback(lambda _: work.close())  # a task that is cancelled at once never starts `work`
 
     is_closing = False
-    async with serve(settings, on_error=on_error) as table, asyncio.TaskGroup() as tasks:
+    async with serve(settings, limits, on_error) as table, asyncio.TaskGroup() as tasks:
         site = DrillSite(shared, table, styles, spawn)
         spawn(site.redraw_on_change())
         spawn(shared.run_when_started())

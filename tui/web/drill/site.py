@@ -3,7 +3,7 @@
 Each member of the team gets a link and a console. For example, if Ana opens her link in two tabs, both show her
 console, each at its own size. If she closes them and returns later, the console is unchanged.
 
-Observers are anonymous. They share one link, and each of their tabs gets its own console.
+Observers are anonymous. They share one link, and each of their tabs gets its own console, which survives a reconnection.
 
 Invariant: the link alone identifies the member. No message from a browser can change the member's name or role.
 """
@@ -12,6 +12,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Final
+from weakref import WeakKeyDictionary
 
 from scenarios.drill.model.team import Member, Role
 from tui.browser.frames import Frame, build_frame
@@ -22,7 +23,7 @@ from tui.web.drill.shared import SharedDrill
 from tui.web.drill.view import OBSERVER
 from tui.web.links import Link, LinkTable
 from tui.web.messages import Page
-from tui.web.viewer import Handler, Viewer
+from tui.web.viewer import Handler, Tab, Viewer
 from tui.widgets.themes import ThemeStyles
 
 TABS_MAX: Final = 4  # per member, except for observers
@@ -36,20 +37,20 @@ TIMELINE_FILE: Final = "timeline.md"
 REDRAW_GAP_S: Final = 0.01
 
 
-class _Tab(Handler):
+class _TabHandler(Handler):
     """One browser tab. It shows its console at the tab's own size, and passes its input to the console."""
 
     def __init__(
         self,
         console: BrowserConsole,
         viewer: Viewer,
-        render: Callable[[BrowserConsole], Frame],
-        on_close: Callable[[_Tab], None],
+        render: Callable[[BrowserConsole, Viewer], Frame],
+        on_close: Callable[[_TabHandler], None],
         budget: RenderBudget | None,
     ) -> None:
         self.console = console
         self.viewer = viewer
-        self.channel = Channel(lambda: render(self._sized_console()), budget)
+        self.channel = Channel(lambda: render(self._sized_console(), viewer), budget)
         self._on_close = on_close
         self._size = console.size
 
@@ -102,7 +103,8 @@ class DrillSite:
         self._styles = styles
         self._spawn = spawn
         self._named: dict[str, BrowserConsole] = {}
-        self._tabs: list[_Tab] = []
+        self._anonymous: WeakKeyDictionary[Tab, BrowserConsole] = WeakKeyDictionary()
+        self._tabs: list[_TabHandler] = []
         self._observers_budget = RenderBudget(OBSERVERS_CORE_SHARE)
         self._changed = asyncio.Event()
         self._was_waiting = not shared.has_started
@@ -152,18 +154,26 @@ class DrillSite:
         console.on_bell = partial(self._ring_bell, console)
         return console
 
+    def _find_console(self, member: Member, tab: Tab) -> BrowserConsole:
+        if member != OBSERVER:
+            return self._named[member.name]
+        if tab not in self._anonymous:
+            self._anonymous[tab] = self._create_console(member)
+        return self._anonymous[tab]
+
     def _connect(self, member: Member, viewer: Viewer) -> Handler:
-        console = self._create_console(member) if member == OBSERVER else self._named[member.name]
+        console = self._find_console(member, viewer.tab)
         budget = self._observers_budget if member == OBSERVER else None
-        self._tabs.append(tab := _Tab(console, viewer, self._render, self._disconnect, budget))
-        viewer.set_page(self._build_web_page(member))
+        self._tabs.append(tab := _TabHandler(console, viewer, self._render, self._disconnect, budget))
+        console.sync()  # the end of the drill may have closed the prompt in which the page was typing
+        viewer.set_page(self._build_web_page(console))
         viewer.show(tab.channel)
         self._shared.add_connections(member, 1)
         if self._shared.count_connections(member) == 1:
             self.on_presence(member, True)
         return tab
 
-    def _disconnect(self, tab: _Tab) -> None:
+    def _disconnect(self, tab: _TabHandler) -> None:
         member = tab.console.member
         self._tabs.remove(tab)
         self._shared.add_connections(member, -1)
@@ -175,14 +185,16 @@ class DrillSite:
             if tab.console is console and console.member.is_responder:
                 tab.viewer.bell()
 
-    def _build_web_page(self, member: Member) -> Page:
-        """Return the title, banner and download links of the web page around a member's console."""
+    def _build_web_page(self, console: BrowserConsole) -> Page:
+        """Return the title, banner and buttons of the web page around a console."""
+        member = console.member
         has_documents = self._shared.view.debrief is not None
         role = ROLE_NAMES[member.role]
         return Page(
             title=f"faultline drill: {member.name}",
             banner="" if member.name.lower() == role else role,
             accepts_input=True,
+            is_typing=console.store.ui.prompt is not None,
             downloads=(POST_MORTEM_FILE, TIMELINE_FILE) if has_documents else (),
         )
 
@@ -201,7 +213,6 @@ class DrillSite:
             await self._changed.wait()
             self._changed.clear()
             for tab in [*self._tabs]:
-                tab.viewer.set_page(self._build_web_page(tab.console.member))
                 tab.channel.invalidate()
                 await asyncio.sleep(REDRAW_GAP_S)
 
@@ -212,7 +223,9 @@ class DrillSite:
             if tab.console is changed or tab.console.watched_responder == changed.member.name:
                 tab.channel.invalidate()
 
-    def _render(self, console: BrowserConsole) -> Frame:
+    def _render(self, console: BrowserConsole, viewer: Viewer) -> Frame:
+        """Return the next frame, and update the viewer's page to match it."""
         watched = self._named.get(console.watched_responder)
         rows = console.render() if watched is None else console.render_watching(watched)
+        viewer.set_page(self._build_web_page(console))
         return build_frame(rows, console.size[0], self._styles)

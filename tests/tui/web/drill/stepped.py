@@ -18,6 +18,7 @@ from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tests.tui.drill_views import seen
+from tests.tui.web.client import PATIENT
 from tui.modes.drill import run
 from tui.modes.drill.run import DrillOptions
 from tui.shell.painting.theming import load_styles
@@ -25,6 +26,7 @@ from tui.web.drill.serving import serve_team_drill
 from tui.web.drill.shared import SharedDrill
 from tui.web.drill.site import DrillSite
 from tui.web.drill.view import OBSERVER
+from tui.web.limits import Limits
 from tui.web.settings import ShareSettings
 
 SPEC = load_incident("stale-lock-holder").spec
@@ -115,13 +117,13 @@ class SteppedDrill:
 
 
 @asynccontextmanager
-async def serve_stepped_drill(home: Path) -> AsyncIterator[SteppedDrill]:
+async def serve_stepped_drill(home: Path, limits: Limits = PATIENT) -> AsyncIterator[SteppedDrill]:
     """Serve a drill on loopback whose files are under `home`. Fail if a handler or a pane raises an exception."""
     errors: list[Exception] = []
     options = DrillOptions(SPEC, LEVEL, 0, SEED, 1.0, {}, home / "runs", home / "drills", home / "effects", blind=True)
     with mock.patch.object(run, "create_session", side_effect=lambda *arguments: SteppedSession(home / "runs")):
         shared = SharedDrill(options, Team([ANN, BOB, INSTRUCTOR]))
-        async with serve_team_drill(shared, ShareSettings(), load_styles(""), errors.append) as site:
+        async with serve_team_drill(shared, ShareSettings(), load_styles(""), errors.append, limits) as site:
             yield SteppedDrill(shared, site)
             assert site.errors == []
     assert errors == []

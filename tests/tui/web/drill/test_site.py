@@ -16,7 +16,7 @@ from tui.shell.input.line_editor import LINE_CHARS_MAX
 from tui.web.drill import site
 from tui.web.drill.console import BrowserConsole
 from tui.web.drill.handle import MemberHandle
-from tui.web.drill.site import OBSERVERS_MAX, POST_MORTEM_FILE, TIMELINE_FILE
+from tui.web.drill.site import OBSERVERS_MAX, POST_MORTEM_FILE, TABS_MAX, TIMELINE_FILE
 from tui.web.drill.view import OBSERVER
 from tui.web.messages import CloseCode
 
@@ -225,6 +225,22 @@ async def test_observers_are_limited_and_released(drill: SteppedDrill) -> None:
             assert f"{OBSERVERS_MAX} observers" in ann.text
     await drill.wait_until(lambda: not drill.shared.count_connections(OBSERVER))
     assert all(tab.console.member != OBSERVER for tab in drill.site._tabs)
+
+
+@pytest.mark.parametrize("member", [BOB, OBSERVER], ids=lambda member: member.role)
+async def test_reconnections_keep_the_open_prompt_and_one_connection(drill: SteppedDrill, member: Member) -> None:
+    await drill.run_to_page()
+    presence = []
+    drill.site.on_presence = lambda member, is_connected: presence.append(is_connected)
+    async with AsyncExitStack() as stack:
+        client = await stack.enter_async_context(connect(drill.url(member), tab="a" * 32))
+        await client.send("text", text="/my search")
+        await client.wait_for_text("/my search")
+        for _ in range(TABS_MAX):
+            client = await stack.enter_async_context(connect(drill.url(member), tab="a" * 32))
+            await client.wait_for_text("/my search")
+            assert client.page["is_typing"]
+        assert (drill.shared.count_connections(member), presence) == (1, [True])
 
 
 async def test_open_search_is_extended_by_new_batches(drill: SteppedDrill) -> None:
