@@ -38,6 +38,7 @@ class DrillState(ModeState, frozen=True):
         shows_lines: Whether the log lists single lines even without a filter, instead of groups of repeated lines.
         process_filter: The process by which the log is filtered.
         previous_pane: The 1-based number of the pane that was focused before the dialog opened.
+        shows_whole_review: Whether the debrief's review scrolls, instead of being shortened to fit the screen.
         disabled_actions: The names of the key actions that currently have no effect.
     """
 
@@ -52,4 +53,5 @@ class DrillState(ModeState, frozen=True):
     shows_lines: bool = False
     process_filter: str = ""
     previous_pane: int = 1
+    shows_whole_review: bool = False
     disabled_actions: tuple[str, ...] = ()

@@ -15,7 +15,7 @@ from scenarios.drill.model.team import Role
 from scenarios.drill.prompt.queries import split_command
 from tui.modes.drill.controller import DrillController
 from tui.modes.drill.mode import DrillMode
-from tui.modes.drill.state import CONSOLE_SCREEN
+from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import Context
@@ -111,7 +111,8 @@ class TeamController(DrillController):
         # The debrief (the results after the drill) has just opened, so close any open overlay.
         if before.screen == CONSOLE_SCREEN and ui.screen != CONSOLE_SCREEN:
             state = replace(state, overlay="", previous_overlay="", top=0)
-        return ui.with_mode_state(state)
+        # A phone would otherwise lose most of the review.
+        return ui.with_mode_state(state).with_mode_fields(DrillState, shows_whole_review=True)
 
     # ---- overlays ---------------------------------------------------------------------------------------------------
 

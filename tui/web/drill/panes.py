@@ -110,7 +110,7 @@ def _suggest_next_step(view: TeamView, ui: UiState) -> Span:
         return Span("Scroll with ↑ ↓. Press esc to go back.", "text")
     if drill.debrief is not None:
         outcome, style = debrief_narrator.describe_outcome(drill.debrief)
-        return Span(f"{outcome} Download the post-mortem and the timeline with the buttons below.", style)
+        return Span(f"{outcome} Download the post-mortem and the timeline below.", style)
     if drill.failure:
         return Span(f"The drill ended early: {drill.failure}.", "warn")
     if view.member.is_responder or drill.is_rerunning_unmitigated or drill.final_step:

@@ -10,10 +10,10 @@ count appears beside the rating, and so does the share of requests served if the
 
 from scenarios.drill.scoring.rating import Rating
 from tui.modes.drill.debrief_view import Debrief, Mitigation, SettingEffect
-from tui.modes.drill.panes.rendering import visible_rows
+from tui.modes.drill.panes.rendering import visible_rows, wrap_whole
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, join_names, pad, width_of, wrap_to_rows
+from tui.widgets.drawing.spans import fit, join_names, pad, width_of
 
 RATING_STYLES = {
     Rating.FIXES: "good",
@@ -34,7 +34,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit(visible_rows(ui, "mitigations", _repair_rows(debrief, width), height), width, height, ascii=ui.ascii)
     lines: list[Row] = [] if debrief.mitigations else [(Span(" You applied no mitigations.", "dim"),)]
     for entry in debrief.mitigations:
-        lines += [*_mitigation_rows(entry, width), *wrap_to_rows(entry.help, width - 2, "dim", "   ", lines_max=6)]
+        lines += [*_mitigation_rows(entry, width), *wrap_whole(entry.help, width - 2, "dim", "   ")]
     lines += [(), *_single_setting_rows(debrief, width)]
     return fit(visible_rows(ui, "mitigations", lines, height), width, height, ascii=ui.ascii)
 
@@ -43,7 +43,7 @@ def _repair_rows(debrief: Debrief, width: int) -> list[Row]:
     return [
         row
         for label, text in debrief.repair_facts
-        for row in wrap_to_rows(text, width - 2, "text", f" {label.capitalize():<11}", lines_max=len(text) + 1)
+        for row in wrap_whole(text, width - 2, "text", f" {label.capitalize():<11}")
     ]
 
 
@@ -54,7 +54,7 @@ def _mitigation_rows(entry: Mitigation, width: int) -> list[Row]:
     result = Span(f"   {entry.result}", style)
     if width_of([name, result]) < width:
         return [(name, result)]
-    return [*wrap_to_rows(entry.setting, width - 2, "title", " "), *wrap_to_rows(entry.result, width - 2, style, "   ")]
+    return [*wrap_whole(entry.setting, width - 2, "title", " "), *wrap_whole(entry.result, width - 2, style, "   ")]
 
 
 def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
@@ -62,11 +62,11 @@ def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
     effects = debrief.effects
     if effects is None:
         return []
-    warnings = [row for text in effects.warnings for row in wrap_to_rows(text, width - 2, "warn", " ")]
+    warnings = [row for text in effects.warnings for row in wrap_whole(text, width - 2, "warn", " ")]
     if debrief.cause:  # `matrix` measures only the incident's original cause
-        return wrap_to_rows(f"Minimal fix: {join_names(effects.minimal_fix)}", width - 2, "good", " ")
+        return wrap_whole(f"Minimal fix: {join_names(effects.minimal_fix)}", width - 2, "good", " ")
     if not effects.settings:
-        return [*warnings, *wrap_to_rows(MEASURE_HINT.format(debrief.command_argument), width - 2, "dim", " ")]
+        return [*warnings, *wrap_whole(MEASURE_HINT.format(debrief.command_argument), width - 2, "dim", " ")]
     name_cells = 3 + max(len(NO_CHANGE), *(len(entry.setting) for entry in effects.settings))
     source = "measured on this host" if effects.measured_locally else "reference measurement"
     lines: list[Row] = [
@@ -78,7 +78,7 @@ def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
         lines += _setting_effect_rows(entry, name_cells, width)
     return [
         *lines,
-        *wrap_to_rows(
+        *wrap_whole(
             f"Minimal fix ({source}): {join_names(effects.minimal_fix) or 'none found'}", width - 2, "good", " "
         ),
     ]
@@ -95,7 +95,7 @@ def _setting_effect_rows(entry: SettingEffect, name_width: int, width: int) -> l
     elif width_of(whole := (*spans, rating, Span(f": {entry.served_note}", "dim"))) <= width:
         return [whole]
     else:
-        note = wrap_to_rows(entry.served_note, width - 2, "dim", "   ")
+        note = wrap_whole(entry.served_note, width - 2, "dim", "   ")
     if width_of([*spans, rating]) <= width:
         return [(*spans, rating), *note]
     return [tuple(spans), (Span("   "), rating), *note]

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from tui.modes.drill.state import CONSOLE_PANES, DEBRIEF_PANES, DrillState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import clip, width_of
+from tui.widgets.drawing.spans import clip, width_of, wrap_to_rows
 
 LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
 
@@ -56,6 +56,11 @@ def visible_rows(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> l
             Span("↓" if focused else "tab", "key"),
         )
     return shown
+
+
+def wrap_whole(text: str, width: int, style: str, prefix: str = "", prefix_style: str = "dim") -> list[Row]:
+    """Wrap `text` without omitting any of it, for a pane that scrolls."""
+    return wrap_to_rows(text, width, style, prefix, prefix_style, lines_max=len(text) + 1)
 
 
 def is_log_filtered(ui: UiState) -> bool:

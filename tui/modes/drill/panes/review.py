@@ -8,7 +8,8 @@ from cluster.text.phrases import format_count
 from scenarios.drill.report.review_model import Review, Step
 from tui.modes.drill.debrief_view import Debrief
 from tui.modes.drill.panes.charts import Sample, TimeAxis, draw_bars
-from tui.modes.drill.panes.rendering import visible_rows
+from tui.modes.drill.panes.rendering import visible_rows, wrap_whole
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.rule import render_rule
@@ -46,17 +47,37 @@ _LAYOUTS = (
     *(_Layout(1, 1, count + 1, count, questions) for count in (4, 3) for questions in (2, 1)),
     *(_Layout(1, 1, count + 1, count, questions) for count in (2, 1) for questions in (1, 0)),
 )
+_UNLIMITED = 10_000
+_WHOLE_LAYOUT = _Layout(3, _UNLIMITED, _UNLIMITED, _UNLIMITED, _UNLIMITED, has_gaps=True, has_lesson=True)
+_BARS_WIDTH_MIN = 78  # beside a narrower pane, the bars at the top of the screen can omit the score and the answers
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.debrief is None:
         return fit([(Span(" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     lines: list[Row] = []
-    for layout in _LAYOUTS:
-        lines = _render(view.debrief, layout, width, ascii=ui.ascii)
-        if len(lines) <= height:
-            break
+    if ui.mode_state(DrillState).shows_whole_review:
+        if width < _BARS_WIDTH_MIN:
+            lines += _render_result(view.debrief, width)
+        lines += _render(view.debrief, _WHOLE_LAYOUT, width, ascii=ui.ascii)
+    else:
+        for layout in _LAYOUTS:
+            lines = _render(view.debrief, layout, width, ascii=ui.ascii)
+            if len(lines) <= height:
+                break
     return fit(visible_rows(ui, "review", lines, height), width, height, ascii=ui.ascii)
+
+
+def _render_result(debrief: Debrief, width: int) -> list[Row]:
+    lines: list[Row] = []
+    if not debrief.unscored_reason:
+        lines += wrap_whole(f"{debrief.total} of 100", width - 1, "title", " Score".ljust(_LABEL_WIDTH), "heading")
+    if note := debrief.review.score_note:
+        lines += wrap_whole(note, width - 1, "warn", " " * _LABEL_WIDTH)
+    for answer in debrief.review.answers:
+        prefix = f"{TONE_GLYPHS[answer.tone]} ".rjust(_LABEL_WIDTH)
+        lines += wrap_whole(answer.text, width - 1, answer.tone, prefix, answer.tone)
+    return lines
 
 
 def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> list[Row]:
@@ -66,7 +87,7 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
         prefix = f" {label}".ljust(_LABEL_WIDTH)
         return wrap_to_rows(text, width - 1, style, prefix, "heading", lines_max) if text else []
 
-    takeaway = render_labelled("Next time", review.advice, "title", _ADVICE_LINES_MAX)
+    takeaway = render_labelled("Next time", review.advice, "title", max(_ADVICE_LINES_MAX, layout.lines))
     if not takeaway or layout.has_lesson:
         lesson = _shorten_to_sentences(debrief.lesson, width - 1 - _LABEL_WIDTH, layout.lines + 1)
         takeaway += render_labelled("Lesson", lesson, "text", layout.lines + 1)
@@ -80,7 +101,7 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
             *render_labelled("You said", review.wrong_diagnosis, "warn", layout.lines),
             *render_labelled("No score", debrief.unscored_reason, "warn"),
         ],
-        _render_chart(review, width, layout.chart_height, ascii=ascii),
+        _render_chart(review, layout, width, ascii=ascii),
         _render_steps(review, layout, width),
         _render_findings(review, layout, width),
         _render_changes(review, layout, width),
@@ -111,17 +132,22 @@ def _render_harms(review: Review, layout: _Layout, width: int) -> list[Row]:
 # ---- the chart
 
 
-def _render_chart(review: Review, width: int, height: int, *, ascii: bool) -> list[Row]:
+def _render_chart(review: Review, layout: _Layout, width: int, *, ascii: bool) -> list[Row]:
+    height = layout.chart_height
     label_width = max(_AXIS_WIDTH, len(review.chart_scale) + 2)
     axis = TimeAxis(0.0, max(review.duration_s, 1.0), max(1, width - label_width - 1))
     impact: Span = Span(review.impact, "text")
     unknown = "   ? not measured" if any(each.height is None for each in review.chart) else ""
     lines = [render_rule((Span("IMPACT", "heading"),), width, (impact, Span(unknown, "dim")), (impact,))]
 
+    if layout is _WHOLE_LAYOUT and impact not in lines[0]:
+        lines += wrap_whole(review.impact, width - 1, "text", " ")
     if review.alert_peak and height > 1:
-        lines.append(
-            clip((Span(" " * label_width), Span("at the peak, ", "dim"), Span(review.alert_peak, "warn")), width)
-        )
+        prefix = f"{' ' * label_width}at the peak, "
+        if layout is _WHOLE_LAYOUT:
+            lines += wrap_whole(review.alert_peak, width - 1, "warn", prefix)
+        else:
+            lines.append(clip((Span(prefix, "dim"), Span(review.alert_peak, "warn")), width))
 
     def add_chart(label: str, samples: Sequence[Sample], chart_height: int) -> None:
         for index, bars in enumerate(draw_bars(samples, axis, chart_height, top=1.0, ascii=ascii)):

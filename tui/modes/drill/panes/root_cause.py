@@ -6,10 +6,10 @@ the action items.
 
 from scenarios.drill.trainee.overview import format_severities
 from tui.modes.drill.debrief_view import DetailReview
-from tui.modes.drill.panes.rendering import visible_rows
+from tui.modes.drill.panes.rendering import visible_rows, wrap_whole
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, wrap_to_rows
+from tui.widgets.drawing.spans import fit
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -57,12 +57,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         ("Action items  " if not i else "              ", action, "text")
         for i, action in enumerate(debrief.action_items)
     ]
-    lines = [
-        row
-        for lead, text, style in parts
-        if text
-        for row in wrap_to_rows(text, width - 2, style, f" {lead}", lines_max=12)
-    ]
+    lines = [row for lead, text, style in parts if text for row in wrap_whole(text, width - 2, style, f" {lead}")]
     return fit(visible_rows(ui, "root_cause", lines, height), width, height, ascii=ui.ascii)
 
 

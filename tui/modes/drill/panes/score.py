@@ -2,14 +2,13 @@
 
 from scenarios.drill.report.attempt_table import Attempt, format_attempts
 from tui.modes.drill.debrief_view import LostPoints, ScorePart
-from tui.modes.drill.panes.rendering import visible_rows
+from tui.modes.drill.panes.rendering import visible_rows, wrap_whole
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import draw_bar, fit, width_of, wrap_to_rows
+from tui.widgets.drawing.spans import draw_bar, fit, width_of
 
 BAR_WIDTH = 8
 PANE_WIDTH_FOR_BARS_MIN = 70
-REASON_LINES_MAX = 12
 REASON_WIDTH_MIN = 30  # with less room beside the points, a long reason goes below them
 
 
@@ -18,17 +17,15 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if debrief is None:
         return fit([(Span(" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     lines: list[Row] = (
-        wrap_to_rows(f"not scored: {debrief.unscored_reason}", width - 2, "warn", " ")
+        wrap_whole(f"not scored: {debrief.unscored_reason}", width - 2, "warn", " ")
         if debrief.unscored_reason
         else [(Span(f" {debrief.total} of 100", "title"),)]
     )
     changes = debrief.review.lasting_changes
     if changes is not None and changes.needs_review:
-        lines += wrap_to_rows(f"{changes.note}: see MITIGATIONS", width - 2, "warn", " ")
+        lines += wrap_whole(f"{changes.note}: see MITIGATIONS", width - 2, "warn", " ")
     if debrief.incomparable_reason:
-        lines += wrap_to_rows(
-            f"not comparable: {debrief.incomparable_reason}", width - 2, "warn", " ", lines_max=REASON_LINES_MAX
-        )
+        lines += wrap_whole(f"not comparable: {debrief.incomparable_reason}", width - 2, "warn", " ")
     name_cells = max(len(part.name) for part in debrief.parts) + 1
     parts = [row for part in debrief.parts for row in _part_rows(part, name_cells, width, ascii=ui.ascii)]
     penalties: list[Row] = []
@@ -56,8 +53,8 @@ def _part_rows(part: ScorePart, name_width: int, width: int, *, ascii: bool) -> 
         lead = (*lead, Span(draw_bar(part.points / part.max_points, BAR_WIDTH, ascii=ascii), style), Span("  "))
     room = width - width_of(lead)
     if room < min(REASON_WIDTH_MIN, len(part.reason)):
-        return [lead, *wrap_to_rows(part.reason, width - 1, "dim", "   ", lines_max=REASON_LINES_MAX)]
-    first, *more = wrap_to_rows(part.reason, room, "dim", lines_max=REASON_LINES_MAX)
+        return [lead, *wrap_whole(part.reason, width - 1, "dim", "   ")]
+    first, *more = wrap_whole(part.reason, room, "dim")
     return [(*lead, *first), *((Span(" " * width_of(lead)), *row) for row in more)]
 
 
@@ -65,5 +62,5 @@ def _deduction_rows(deductions: tuple[LostPoints, ...], width: int) -> list[Row]
     return [
         row
         for lost in deductions
-        for row in wrap_to_rows(lost.reason, width - 1, "text", f"   {-lost.points:g} ", "warn", REASON_LINES_MAX)
+        for row in wrap_whole(lost.reason, width - 1, "text", f"   {-lost.points:g} ", "warn")
     ]
