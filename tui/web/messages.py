@@ -90,11 +90,18 @@ class Click(_Message, frozen=True):
 
 
 class Wheel(_Message, frozen=True):
-    """The mouse wheel scrolled up by `lines` (down if negative) over a cell."""
+    """The mouse wheel or a finger scrolled up by `lines` (down if negative) over a cell."""
 
     column: _Column
     row: _Row
     lines: Annotated[int, msgspec.Meta(ge=-ROWS_MAX, le=ROWS_MAX)]
+
+
+class Swipe(_Message, frozen=True):
+    """A finger began to swipe on a cell. `Wheel` messages follow with the distance."""
+
+    column: _Column
+    row: _Row
 
 
 class Resize(_Message, frozen=True):
@@ -104,7 +111,7 @@ class Resize(_Message, frozen=True):
     rows: Annotated[int, msgspec.Meta(ge=20, le=ROWS_MAX)]
 
 
-Input = Key | Text | Paste | Click | Wheel | Resize
+Input = Key | Text | Paste | Click | Wheel | Swipe | Resize
 PageMessage = Hello | Pong | Input
 _DECODER: Final[msgspec.json.Decoder[PageMessage]] = msgspec.json.Decoder(PageMessage)
 
@@ -120,6 +127,29 @@ def decode_message(data: str) -> PageMessage:
 # ---- from the server ------------------------------------------------------------------------------------------------
 
 
+class Button(msgspec.Struct, frozen=True):
+    """A button for a touch screen. A tap sends what its key would send, so a button grants no access.
+
+    Attributes:
+        key: One character, which is sent as `Text`, or the name of a `Key`.
+        key_label: The key as the screen's hints name it.
+        opens_prompt: Whether text follows. A phone opens its keyboard only during a tap, before the prompt is open.
+    """
+
+    key: str
+    key_label: str
+    label: str
+    is_enabled: bool = True
+    opens_prompt: bool = False
+
+
+class Fact(msgspec.Struct, frozen=True):
+    """Labelled lines of text beside the screen."""
+
+    label: str
+    lines: tuple[str, ...]
+
+
 class Page(_Message, frozen=True):
     """Configures the web page around the shared screen, for one viewer.
 
@@ -128,17 +158,21 @@ class Page(_Message, frozen=True):
         banner: A line of text in the status bar.
         accepts_input: Whether the viewer may send an `Input`. The server enforces this.
         is_typing: Whether a prompt is open, so that characters are text instead of commands.
+        buttons: The current actions, for a touch screen.
         downloads: The names of the files that get a download button. A button grants no access: the server allows only
             the files in `tui.web.links.Link.downloads`.
-        caption: The caption of a talk. It is repeated as ordinary text, because a phone makes the screen's text tiny.
+        caption: The screen's main sentence, repeated as ordinary text because a phone makes the screen's text tiny.
+        facts: What precedes the caption, such as the leader and the active faults.
     """
 
     title: str = "faultline"
     banner: str = ""
     accepts_input: bool = False
     is_typing: bool = False
+    buttons: tuple[Button, ...] = ()
     downloads: tuple[str, ...] = ()
     caption: str = ""
+    facts: tuple[Fact, ...] = ()
 
 
 class Ping(_Message, frozen=True):

@@ -12,7 +12,7 @@ import msgspec
 
 from tui.terminal.key_names import key_name
 from tui.web.channel import Channel
-from tui.web.messages import Bell, Click, CloseCode, Input, Key, Page, Paste, Resize, Text, Wheel
+from tui.web.messages import Bell, Click, CloseCode, Input, Key, Page, Paste, Resize, Swipe, Text, Wheel
 
 
 class Connection(Protocol):
@@ -41,6 +41,9 @@ class Handler:
 
     def on_wheel(self, column: int, row: int, lines: int) -> None:
         """Scroll up by `lines`, or down if it is negative."""
+
+    def on_swipe(self, column: int, row: int) -> None:
+        """Handle the start of a swipe, whose distance then arrives through `on_wheel`."""
 
     def on_resize(self, columns: int, rows: int) -> None:
         """Handle the screen size that fits the window, which the browser sends when input is enabled and on resize."""
@@ -128,5 +131,7 @@ class Viewer:
                 handler.on_click(column, row, count)
             case Wheel(column, row, lines):
                 handler.on_wheel(column, row, lines)
+            case Swipe(column, row):
+                handler.on_swipe(column, row)
             case Resize(columns, rows):
                 handler.on_resize(columns, rows)

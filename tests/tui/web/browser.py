@@ -87,6 +87,14 @@ async def screen_lines(page: Page) -> list[str]:
     return await page.locator("#rows > div").all_text_contents()
 
 
+async def cell_position(page: Page, column: int, row: int) -> tuple[float, float]:
+    """Return the window coordinates of the left edge of a cell."""
+    lines = await screen_lines(page)
+    box = await page.locator("#graphics").bounding_box()
+    columns = max(map(len, lines))
+    return box["x"] + (column + 0.1) * box["width"] / columns, box["y"] + (row + 0.5) * box["height"] / len(lines)
+
+
 async def wait_for_text(page: Page, text: str, timeout_ms: int = TIMEOUT_MS) -> None:
     """Wait until the screen contains `text`."""
     await expect(page.locator("#rows")).to_contain_text(text, timeout=timeout_ms)

@@ -55,6 +55,9 @@ class SampleScreen(Handler):
     def on_wheel(self, column: int, row: int, lines: int) -> None:
         self.inputs.put_nowait(("wheel", column, row, lines))
 
+    def on_swipe(self, column: int, row: int) -> None:
+        self.inputs.put_nowait(("swipe", column, row))
+
     def on_resize(self, columns: int, rows: int) -> None:
         self.inputs.put_nowait(("resize", columns, rows))
 

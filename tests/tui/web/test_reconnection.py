@@ -107,8 +107,15 @@ async def test_silent_loss_is_marked_and_reconnection_keeps_the_text(browser: Br
         await drill.wait_until(lambda: drill.shared.view.last_update)
         assert drill.shared.view.last_update == f"{text}.!"
 
-        # Lost commands are not repeated.
+        # The key that opens a prompt is repeated with its text, but a lost command is not.
         await wait_for_painted_text(page, "Ann update")
+        relay.cut()
+        await page.keyboard.type("uSecond")
+        await lose_connection(page)
+        relay.restore()
+        await wait_for_painted_text(page, "Status update: Second ")
+        await page.keyboard.type("\n")
+        await wait_for_painted_text(page, "Ann update: Second")
         relay.cut()
         await page.keyboard.type("a")
         await lose_connection(page)
@@ -130,19 +137,21 @@ async def test_unchanging_screen_is_not_marked_as_stale(browser: Browser) -> Non
 
 
 async def test_page_stops_reconnecting_when_the_host_is_gone(browser: Browser) -> None:
-    async with serve(ShareSettings(), REAL_PINGS) as links:
-        async with run_relay(links.add("viewers", SampleScreen().connect).url) as relay:
-            page = await open_with_stopped_clock(browser, relay.url)
-            relay.cut()
-            await lose_connection(page)
-            await page.clock.run_for("02:30")
-            assert await read_state(page) == "unreachable"
-            attempts = await page.evaluate("sockets.length")
-            await page.clock.run_for("10:00")
-            assert await page.evaluate("sockets.length") == attempts
-            relay.restore()
-            await page.get_by_role("button", name="Try again").click()
-            await wait_for_state(page, "connected")
+    async with (
+        serve(ShareSettings(), REAL_PINGS) as links,
+        run_relay(links.add("viewers", SampleScreen().connect).url) as relay,
+    ):
+        page = await open_with_stopped_clock(browser, relay.url)
+        relay.cut()
+        await lose_connection(page)
+        await page.clock.run_for("02:30")
+        assert await read_state(page) == "unreachable"
+        attempts = await page.evaluate("sockets.length")
+        await page.clock.run_for("10:00")
+        assert await page.evaluate("sockets.length") == attempts
+        relay.restore()
+        await page.get_by_role("button", name="Try again").click()
+        await wait_for_state(page, "connected")
 
 
 async def test_page_reports_the_end_of_the_session_and_does_not_reconnect(browser: Browser) -> None:

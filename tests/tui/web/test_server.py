@@ -33,6 +33,7 @@ INPUTS = [
     ({"type": "paste", "text": "a\r\n\tb"}, ("paste", "a\r\n\tb")),
     ({"type": "click", "column": 3, "row": 4, "count": 2}, ("click", 3, 4, 2)),
     ({"type": "wheel", "column": 3, "row": 4, "lines": -3}, ("wheel", 3, 4, -3)),
+    ({"type": "swipe", "column": 3, "row": 4}, ("swipe", 3, 4)),
     ({"type": "resize", "columns": 100, "rows": 30}, ("resize", 100, 30)),
 ]
 

@@ -1,4 +1,4 @@
-// Converts keyboard, mouse and resize events to the messages of tui/web/messages.py.
+// Converts keyboard, mouse, touch and resize events to the messages of tui/web/messages.py.
 
 import { confineSelection, copyPaneText } from "./selection.js";
 
@@ -28,6 +28,7 @@ const CONTROL_CHARACTERS_IN_PASTE = /[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]/g;
 const RARE_LINE_BREAKS = /[\v\f\x1c-\x1e\x85]/g;
 const LONE_SURROGATES = /\p{Surrogate}/gu;
 
+const isTouchScreen = () => matchMedia("(pointer: coarse)").matches;
 const clamp = (value, { min, max }) => Math.min(max, Math.max(min, value));
 const truncate = (text, length) => [...text.replace(LONE_SURROGATES, "\ufffd")].slice(0, length).join("");
 
@@ -35,10 +36,12 @@ export class Input {
   // A hidden text area receives the typing, so that dead keys, input methods and on-screen keyboards work.
   #keyboard = document.getElementById("keyboard");
   #touchKeys = document.getElementById("touch-keys");
+  #actions = document.getElementById("actions");
   #screen;
   #send;
   #lastKey = null;
-  #wheelPx = 0;
+  #isTyping = false;
+  #wheelLines = 0; // not sent yet
   #wheelTimer = null; // oxlint-disable-line no-unused-private-class-members -- `??=` reads it
   #resizeTimer = null;
 
@@ -55,10 +58,8 @@ export class Input {
     document.addEventListener("copy", copyPaneText);
     viewport.addEventListener("click", (event) => this.#onClick(event));
     viewport.addEventListener("wheel", (event) => this.#onWheel(event), { passive: true });
-    this.#touchKeys.addEventListener("click", ({ target }) => {
-      if (target.value === "keyboard") this.#keyboard.focus({ preventScroll: true });
-      else if (target.value) this.#send({ type: "key", key: target.value });
-    });
+    viewport.addEventListener("touchstart", (event) => this.#onTouchStart(event), { passive: false });
+    this.#touchKeys.addEventListener("click", ({ target }) => this.#onButton(target.closest("button")));
     new ResizeObserver(() => {
       clearTimeout(this.#resizeTimer);
       this.#resizeTimer = setTimeout(() => this.sendSize(), COALESCE_MS);
@@ -77,9 +78,31 @@ export class Input {
     this.sendSize();
   }
 
+  /** Set whether a prompt is open. A touch screen shows its keyboard for as long. */
+  setTyping(isTyping) {
+    if (isTyping === this.#isTyping) return;
+    this.#isTyping = isTyping;
+    if (isTyping) this.focus();
+    else if (isTouchScreen()) this.#keyboard.blur();
+  }
+
+  /** Show the buttons of a page message. Unchanged ones are kept, so that an update does not interrupt a tap. */
+  showButtons(buttons) {
+    const elements = buttons.map(createButton);
+    if (elements.length !== this.#actions.children.length) {
+      this.#actions.replaceChildren(...elements);
+      this.#actions.scrollTo(0, 0);
+      return;
+    }
+    elements.forEach((element, index) => {
+      const old = this.#actions.children[index];
+      if (!old.isEqualNode(element)) old.replaceWith(element);
+    });
+  }
+
   focus() {
-    // On a touch screen, the focus opens a keyboard that covers half of the console, so that has its own button.
-    if (!matchMedia("(pointer: coarse)").matches) this.#keyboard.focus({ preventScroll: true });
+    // On a touch screen, the focus opens a keyboard that covers half of the console.
+    if (this.#isTyping || !isTouchScreen()) this.#keyboard.focus({ preventScroll: true });
   }
 
   sendSize() {
@@ -138,17 +161,57 @@ export class Input {
     if (event.target.closest("#notice")) return;
     if (event.detail === 1 && getSelection().toString()) return; // the end of a drag that selected text
     const cell = this.#cellAt(event);
-    if (cell !== null) this.#send({ type: "click", ...cell, count: clamp(event.detail, { min: 1, max: 3 }) });
+    // Quick taps on adjacent rows would count as a double click.
+    const count = event.pointerType === "touch" ? 1 : clamp(event.detail, { min: 1, max: 3 });
+    if (cell !== null) this.#send({ type: "click", ...cell, count });
     this.focus();
+  }
+
+  #onButton(button) {
+    if (button === null || button.disabled) return;
+    const key = button.value;
+    if (key.length === 1) this.#send({ type: "text", text: key });
+    else if (key) this.#send({ type: "key", key });
+    if (button.dataset.opensKeyboard === "true") this.#keyboard.focus({ preventScroll: true });
+    else this.focus();
+  }
+
+  /** Follow a finger until it is lifted, and scroll once it has moved by a row. Two fingers are left to zoom. */
+  #onTouchStart({ target, touches }) {
+    const cell = this.#isEnabled && touches.length === 1 ? this.#cellAt(touches[0]) : null;
+    if (cell === null) return;
+    let lastY = touches[0].clientY;
+    let isSwipe = false;
+    const onMove = (event) => {
+      if (event.touches.length > 1) return;
+      const lines = (event.touches[0].clientY - lastY) / this.#screen.rowHeight();
+      if (!isSwipe && Math.abs(lines) < 1) return; // a tap also moves a little
+      if (!isSwipe) this.#send({ type: "swipe", ...cell });
+      isSwipe = true;
+      lastY = event.touches[0].clientY;
+      this.#scroll(cell, lines);
+      // Chromium would otherwise start an invisible fling, and use the next tap only to stop it.
+      if (event.cancelable) event.preventDefault();
+    };
+    // The events stay with their first target, even after scrolling has removed it from the page.
+    const lifted = new AbortController();
+    const options = { passive: false, signal: lifted.signal };
+    target.addEventListener("touchmove", onMove, options);
+    for (const type of ["touchend", "touchcancel"]) target.addEventListener(type, () => lifted.abort(), options);
   }
 
   #onWheel(event) {
     const cell = this.#cellAt(event);
     if (cell === null || event.ctrlKey) return;
-    this.#wheelPx -= event.deltaY * (event.deltaMode === WheelEvent.DOM_DELTA_PIXEL ? 1 : WHEEL_PX_PER_LINE);
+    this.#scroll(cell, -event.deltaY / (event.deltaMode === WheelEvent.DOM_DELTA_PIXEL ? WHEEL_PX_PER_LINE : 1));
+  }
+
+  /** Scroll up by a number of lines, which may be a fraction. */
+  #scroll(cell, distance) {
+    this.#wheelLines += distance;
     this.#wheelTimer ??= setTimeout(() => {
-      const lines = Math.trunc(this.#wheelPx / WHEEL_PX_PER_LINE);
-      this.#wheelPx -= lines * WHEEL_PX_PER_LINE;
+      const lines = Math.trunc(this.#wheelLines);
+      this.#wheelLines -= lines;
       this.#wheelTimer = null;
       if (lines) this.#send({ type: "wheel", ...cell, lines: clamp(lines, { min: -ROWS.max, max: ROWS.max }) });
     }, COALESCE_MS);
@@ -158,6 +221,17 @@ export class Input {
     const cell = this.#screen.cellAt(event);
     return cell !== null && cell.column < COLUMNS.max && cell.row < ROWS.max ? cell : null;
   }
+}
+
+function createButton({ key, key_label, label, is_enabled, opens_prompt }) {
+  const button = document.createElement("button");
+  const shortcut = document.createElement("kbd");
+  shortcut.textContent = key_label;
+  button.append(shortcut, ` ${label}`);
+  button.value = key;
+  button.disabled = !is_enabled;
+  button.dataset.opensKeyboard = opens_prompt;
+  return button;
 }
 
 /** Return Textual's name for a key that types no character, or null to leave the key to the browser. */

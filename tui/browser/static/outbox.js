@@ -51,11 +51,12 @@ function isTyping(input) {
   return input.type === "text" || input.type === "paste" || (input.type === "key" && EDITING_KEY.test(input.key));
 }
 
-/** Return the leading inputs that only edit the text of a prompt. */
+/** Return the leading inputs that only open a prompt and edit its text. */
 function selectPromptText(inputs, page) {
   const selected = [];
   const keys = inputs.filter(({ type }) => ["text", "paste", "key"].includes(type)); // a prompt ignores the pointer
-  if (!page.is_typing) return selected;
+  const opensPrompt = (input) => page.buttons.some((button) => button.opens_prompt && button.key === input?.text);
+  if (!page.is_typing && !opensPrompt(keys[0])) return selected;
   for (const input of keys) {
     if (!isTyping(input)) break;
     selected.push(input);

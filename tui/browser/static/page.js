@@ -98,7 +98,8 @@ function disconnect(code) {
 function describeLoss() {
   if (lastReceived === null) return "Cannot reach the host. Retrying…";
   const kept = page?.is_typing ? " Your text is kept." : "";
-  return `This screen is stale: no data from the host since ${lastReceived.toLocaleTimeString()}.${kept} Reconnecting…`;
+  const since = lastReceived.toLocaleTimeString();
+  return `This screen is stale: no data from the host since ${since}.${kept} Reconnecting…`;
 }
 
 function retryIfUnreachable() {
@@ -138,18 +139,32 @@ function isInState(state) {
 function showState(state, notice) {
   document.body.dataset.state = state;
   element("state").textContent = state === "connected" && !page.accepts_input ? "read-only" : state;
-  // A screen reader repeats the notice whenever it is assigned.
-  if (element("notice-text").textContent !== notice) element("notice-text").textContent = notice;
+  setText(element("notice-text"), notice);
 }
 
 function showPage(message) {
   page = message;
   document.title = element("title").textContent = page.title;
   element("banner").textContent = element("banner").title = page.banner;
-  element("caption").hidden &&= !page.caption; // it stays between steps, so that the screen keeps its size
-  element("caption").textContent = page.caption;
+  showSummary(page);
   showDownloadButtons(page.downloads);
   input.setEnabled(page.accepts_input);
+  input.setTyping(page.is_typing);
+  input.showButtons(page.buttons);
+}
+
+function showSummary({ facts, caption }) {
+  element("summary").hidden &&= !caption; // it stays between steps, so that the screen keeps its size
+  setText(element("caption"), caption);
+  const createElement = (tag, textContent) => Object.assign(document.createElement(tag), { textContent });
+  element("facts").replaceChildren(
+    ...facts.flatMap(({ label, lines }) => [createElement("dt", label), createElement("dd", lines.join("\n"))]),
+  );
+}
+
+/** Set the text of a live region only if it differs, because a screen reader repeats it after every assignment. */
+function setText(region, text) {
+  if (region.textContent !== text) region.textContent = text;
 }
 
 /** Show a button for each name. Existing buttons are reused, so that an update does not interrupt a click. */
@@ -158,7 +173,7 @@ function showDownloadButtons(names) {
   while (group.children.length > names.length) group.lastChild.remove();
   names.forEach((name, index) => {
     const button = group.children[index] ?? group.appendChild(document.createElement("button"));
-    const label = `Download ${name}`;
+    const label = `Download\n${name}`; // only a small window shows the line break
     if (button.textContent !== label) button.textContent = label;
     button.disabled = false;
     button.onclick = () => {

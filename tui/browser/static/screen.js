@@ -68,6 +68,11 @@ export class Screen {
     return { columns: Math.floor(width / cell), rows: Math.floor(height / cell) };
   }
 
+  /** Return the displayed height of a row, in CSS pixels. */
+  rowHeight() {
+    return this.#canvas.getBoundingClientRect().height / this.#frame.rows;
+  }
+
   /** Return the cell under the pointer of a mouse event, or null if it is outside the screen. */
   cellAt(event) {
     if (this.#frame === null) return null;

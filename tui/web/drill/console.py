@@ -32,6 +32,7 @@ from tui.shell.mode_set import ModeSet
 from tui.shell.painting.footer import action_at
 from tui.shell.store import Store
 from tui.state import Row, Span, UiState
+from tui.web.drill.buttons import list_buttons
 from tui.web.drill.controller import TeamController, TeamMode
 from tui.web.drill.handle import MemberHandle
 from tui.web.drill.layout import find_focused_pane, list_focusable_panes
@@ -39,6 +40,7 @@ from tui.web.drill.permissions import ALLOWED_ACTIONS, OPERATOR_ACTIONS
 from tui.web.drill.screen import TOP_ROWS, Screen
 from tui.web.drill.shared import SharedDrill
 from tui.web.drill.view import TeamState, TeamView
+from tui.web.messages import Button
 
 DEFAULT_SIZE = (120, 36)
 TOAST_S = 5.0
@@ -125,6 +127,10 @@ class BrowserConsole:
         )
         return [*other.render((width, height - len(bottom) - 1)), banner, *bottom]
 
+    def list_buttons(self) -> tuple[Button, ...]:
+        """Return the buttons for a touch screen, which match the screen that was rendered last."""
+        return list_buttons(self.modes, self.store.mode_view(TeamView), self.store.ui)
+
     # ---- input ------------------------------------------------------------------------------------------------------
 
     def press(self, key: str, character: str = "") -> None:
@@ -145,14 +151,27 @@ class BrowserConsole:
         if ui.prompt is None and line == self.size[1] - 1:
             if name := action_at(self.modes, ui, self.size[0], column):
                 self._keyboard.run_action(name)
-        elif ui.prompt is None and not ui.mode_state(TeamState).overlay:
-            panes = list_focusable_panes(ui)
-            if (click := self._locate_click(column, line)) is not None and click.pane in panes:
-                boxes = self.visible_panes(click.pane)
-                self.store.dispatch(r.PaneChosen(len(panes), to=panes.index(click.pane) + 1))
-                if self.visible_panes(click.pane) == boxes:  # on a small screen, the focus can move the rows
-                    self._controller.click(click)
+        elif (click := self._locate_click(column, line)) is not None and self._can_focus(click.pane):
+            boxes = self.visible_panes(click.pane)
+            self._focus(click.pane)
+            if self.visible_panes(click.pane) == boxes:  # on a small screen, the focus can move the rows
+                self._controller.click(click)
         self._end_input()
+
+    def focus_at(self, column: int, line: int) -> None:
+        """Focus the pane that contains a cell, so that `scroll` applies to it."""
+        click = self._locate_click(column, line)
+        if click is not None and self._can_focus(click.pane) and click.pane != self.focused_pane():
+            self._focus(click.pane)
+        self._end_input()
+
+    def _can_focus(self, pane: str) -> bool:
+        ui = self.store.ui
+        return ui.prompt is None and not ui.mode_state(TeamState).overlay and pane in list_focusable_panes(ui)
+
+    def _focus(self, pane: str) -> None:
+        panes = list_focusable_panes(self.store.ui)
+        self.store.dispatch(r.PaneChosen(len(panes), to=panes.index(pane) + 1))
 
     def scroll(self, lines: int) -> None:
         """Scroll the focused pane up by `lines`, or down if it is negative."""

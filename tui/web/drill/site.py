@@ -3,7 +3,7 @@
 Each member of the team gets a link and a console. For example, if Ana opens her link in two tabs, both show her
 console, each at its own size. If she closes them and returns later, the console is unchanged.
 
-Observers are anonymous. They share one link, and each of their tabs gets its own console, which survives a reconnection.
+Observers are anonymous. They share one link, and each of their tabs keeps its own console, even if it reconnects.
 
 Invariant: the link alone identifies the member. No message from a browser can change the member's name or role.
 """
@@ -70,6 +70,9 @@ class _TabHandler(Handler):
 
     def on_wheel(self, column: int, row: int, lines: int) -> None:
         self._sized_console().scroll(lines)
+
+    def on_swipe(self, column: int, row: int) -> None:
+        self._sized_console().focus_at(column, row)
 
     def on_resize(self, columns: int, rows: int) -> None:
         self._size = columns, rows
@@ -195,6 +198,7 @@ class DrillSite:
             banner="" if member.name.lower() == role else role,
             accepts_input=True,
             is_typing=console.store.ui.prompt is not None,
+            buttons=console.list_buttons(),
             downloads=(POST_MORTEM_FILE, TIMELINE_FILE) if has_documents else (),
         )
 

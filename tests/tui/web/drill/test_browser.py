@@ -1,4 +1,4 @@
-"""A team drill, completed in Chromium by an instructor and two responders.
+"""A team drill, completed in Chromium by an instructor and two responders, and by one trainee on a phone.
 
 Set FAULTLINE_SCREENSHOTS to a directory to keep a screenshot of each step.
 """
@@ -16,9 +16,20 @@ from playwright.async_api import Page, expect
 
 from scenarios.drill.report.history import load_all, save
 from tests.scenarios.drill.saved_drills import build_drill
-from tests.tui.web.browser import TIMEOUT_MS, Browser, in_browser_loop, screen_lines, wait_for_state, wait_for_text
+from tests.tui.web.browser import (
+    PHONE,
+    TIMEOUT_MS,
+    Browser,
+    cell_position,
+    in_browser_loop,
+    screen_lines,
+    wait_for_state,
+    wait_for_text,
+)
 from tests.tui.web.drill.host_process import run_host
+from tests.tui.web.drill.phone import Phone
 from tests.tui.web.drill.stepped import (
+    ANN,
     BOB,
     CORRECT_LETTER,
     FIRST_AFFECTED,
@@ -143,14 +154,6 @@ async def join_paged_drill(browser: Browser, drill: SteppedDrill, width: int) ->
     return page
 
 
-async def cell_position(page: Page, column: int, row: int) -> tuple[float, float]:
-    """Return the window coordinates of the left edge of a cell."""
-    lines = await screen_lines(page)
-    box = await page.locator("#graphics").bounding_box()
-    columns = max(map(len, lines))
-    return box["x"] + (column + 0.1) * box["width"] / columns, box["y"] + (row + 0.5) * box["height"] / len(lines)
-
-
 @pytest.mark.processes
 @pytest.mark.exhaustive
 async def test_mouse_selects_rows_and_copies_only_the_text(browser: Browser, drill: SteppedDrill) -> None:
@@ -247,8 +250,8 @@ async def test_phone_is_readable_and_works_by_touch(browser: Browser, drill: Ste
     save(tmp_path / "drills", build_drill("..✖✖"))
     await drill.run_to_page()
     drill.shared.execute(BOB, "mitigate ttl_ms 2000")
-    phone = await browser.open(drill.url(BOB), width=390, height=664, pixel_ratio=3, is_mobile=True, has_touch=True)
-    await phone.get_by_role("button", name="enter").tap()
+    phone = await browser.open(drill.url(BOB), **PHONE)
+    await phone.get_by_role("button", name="enter", exact=True).tap()
     for width, height in ((750, 342), (390, 664)):
         await phone.set_viewport_size({"width": width, "height": height})
         await expect(phone.locator("#rows > div").nth(30)).to_be_attached(attached=height > width, timeout=TIMEOUT_MS)
@@ -260,8 +263,83 @@ async def test_phone_is_readable_and_works_by_touch(browser: Browser, drill: Ste
     await wait_for_text(phone, "Bob ack")
     await drill.run_to_debrief()
     await wait_for_text(phone, "Same cause: recovery never →")
-    await wait_for_text(phone, "WHAT YOU DID")
+    await wait_for_text(phone, "IMPACT")
     for heading in ("TIMELINE", "this drill"):
-        await phone.get_by_role("button", name="tab").tap()
+        await phone.get_by_role("button", name="tab", exact=True).tap()
         await wait_for_text(phone, heading)
     await save_screenshots("debrief", {"phone": phone})
+
+
+def list_log_orders(lines: list[str]) -> list[str]:
+    return re.findall(r"order-\d+", "".join(lines))
+
+
+@pytest.mark.processes
+@pytest.mark.exhaustive
+async def test_trainee_completes_drill_and_reads_debrief_by_touch_alone(browser: Browser, drill: SteppedDrill) -> None:
+    page = await browser.open(drill.url(ANN), **PHONE)
+    phone = Phone(page)
+    await phone.tap_button("Start the drill")
+    await drill.complete_batches(FIRST_AFFECTED)
+    await phone.tap_button("Ack")
+    await phone.tap_button("Severity")
+    await phone.tap_text("SEV1")
+    await phone.tap_button("Set")
+    await phone.tap_button("Update")
+    await phone.submit_text("Investigating duplicate charges")
+    await phone.tap_button("Reply")
+    await phone.submit_text(f"batch {FIRST_AFFECTED}")
+
+    # A swipe scrolls the pane under the finger, although another pane has the focus.
+    await wait_for_text(page, "Ann answer")
+    await phone.swipe("─ LOG", rows=-2)
+    await phone.wait_until(lambda lines: any(re.match("▸ *×", line) for line in lines))
+    await phone.tap_button("Search")
+    await phone.submit_text("lock lost")
+    await wait_for_text(page, "e pin ")
+    await save_screenshots("log", {"phone": page})
+    newest = list_log_orders(await screen_lines(page))
+    await phone.swipe("─ LOG", rows=9)
+    await phone.wait_until(lambda lines: list_log_orders(lines) != newest)
+    await phone.tap_button("Pin")
+    await wait_for_text(page, "Ann pin")
+
+    await phone.tap_button("Diagnose")
+    await phone.swipe("ROOT CAUSE", rows=-len(PLAN.choice_texts))
+    await wait_for_text(page, "▸H")
+    await phone.swipe("ROOT CAUSE", rows=ord("h") - ord(CORRECT_LETTER))
+    await wait_for_text(page, f"▸{CORRECT_LETTER.upper()}")
+    await phone.tap_button("Submit")
+    await wait_for_text(page, "Detail:")
+    await phone.submit_text("w1")
+    await phone.tap_button("Mitigate")
+    await phone.swipe("MITIGATIONS", rows=-[setting.name for setting in drill.shared.view.settings].index("fencing"))
+    await wait_for_text(page, "▸fencing")
+    await phone.tap_button("Next value")
+    await phone.tap_button("Apply")
+    await wait_for_text(page, "Ann mitigate")
+    await drill.complete_batches(2)
+    await phone.tap_button("Reply")
+    await phone.submit_text("no")
+    await phone.tap_button("Resolve")
+    await wait_for_text(page, "RESOLVE INCIDENT")
+    await phone.tap_button("Resolve")
+    await phone.submit_text("w1 kept charging after its lock expired")
+    await wait_for_text(page, "Ann resolve")
+    await drill.complete_batches(1)
+
+    await wait_for_text(page, "Service recovered, root cause")
+    debrief = drill.shared.view.debrief
+    assert (debrief.severity, ["lock lost" in pin.text for pin in debrief.pins]) == (1, [True])
+    expected = {
+        "REVIEW": (f"{debrief.total} of 100", debrief.lesson, *debrief.review.questions),
+        "TIMELINE": ("Investigating duplicate charges", *(text for _, text in debrief.events)),
+        "SCORE": [part.reason for part in debrief.parts],
+        "ROOT CAUSE": (debrief.summary, debrief.key_signal, *debrief.action_items),
+        "MITIGATIONS": ("Minimal fix",),
+    }
+    for title, texts in expected.items():
+        read = await phone.read_pane(title)
+        assert [text for text in texts if "".join(text.split()) not in read] == []
+        await save_screenshots(f"debrief-{title}", {"phone": page})
+        await phone.tap_button("Next pane")
