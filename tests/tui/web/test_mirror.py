@@ -16,11 +16,12 @@ from scenarios.talks.recorded import RecordedPerformance, recording_path
 from tests.released.samples import FIFTH, unpacked
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted, text_of, toasts
-from tests.tui.sample_raft_gossip import healthy
+from tests.tui.sample_raft_gossip import healthy, split_brain
 from tests.tui.shell.test_quitting import question
-from tests.tui.web.browser import TIMEOUT_MS, Browser, in_browser_loop
+from tests.tui.web.browser import PHONE, TIMEOUT_MS, Browser, in_browser_loop
 from tests.tui.web.client import PATIENT, Client, connect
 from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.lab.panes.narrator import current_sentence
 from tui.modes.talk.controller import Presentation
 from tui.modes.talk.mode import TalkMode
 from tui.shell.menu import MenuEntry
@@ -81,7 +82,32 @@ async def test_phone_gets_the_caption_of_a_talk_as_text(browser: Browser, tmp_pa
             await pilot.press("escape", "n")
             await expect(caption).to_have_text("What happens if n3 crashes?", timeout=TIMEOUT_MS)
             await expect(caption).to_have_css("font-size", "17px")
-            await expect(caption).to_have_css("clip-path", "none")
+            await expect(page.locator("#summary")).to_have_css("clip-path", "none")
+
+
+@pytest.mark.processes
+@in_browser_loop
+async def test_phone_shows_the_leader_the_faults_and_the_sentence_in_readable_text(browser: Browser) -> None:
+    view = split_brain()
+    async with shared_dashboard() as host:
+        page = await browser.open(host.link.url, **PHONE)
+        await expect(page.locator("#facts dd").last).to_have_text("none", timeout=TIMEOUT_MS)
+        host.app.store.replace_cluster_view(view)
+        await expect(page.locator("#caption")).to_contain_text(current_sentence(view).text, timeout=TIMEOUT_MS)
+        for width, height in ((390, 664), (750, 342)):
+            await page.set_viewport_size({"width": width, "height": height})
+            for text in ("★ n3 leads term 8", "crash n12 pause n11 partition", current_sentence(view).text):
+                shown = page.locator("#summary").get_by_text(text)
+                await expect(shown).to_be_in_viewport(ratio=1, timeout=TIMEOUT_MS)
+                assert await shown.evaluate("(element) => parseFloat(getComputedStyle(element).fontSize)") >= 15
+
+
+async def test_summary_of_a_silent_lab_states_nothing_about_the_cluster() -> None:
+    async with shared_dashboard() as host, connect(host.link.url) as client:
+        await client.wait_until(lambda: client.page.get("facts"))
+        host.app.store.set_ui_fields(silent_s=5)
+        await client.wait_until(lambda: "out of date" in client.page["caption"])
+        assert client.page["facts"] == []
 
 
 async def test_mirror_follows_screens_dialogs_and_size() -> None:

@@ -4,25 +4,23 @@ Like other dashboard features, sharing is a `Mode`. It has no screen of its own,
 the link.
 """
 
+import asyncio
 from pathlib import Path
 from typing import cast
 
 from cluster.telemetry.event_types.traffic import PHASE_FAILED
-from cluster.text.plaintext import mask_controls
 from tui.app import FaultlineApp
 from tui.shell.action import Action
 from tui.shell.controller import Context, Controller, QuitNotice
 from tui.shell.mode import Footer, Mode
 from tui.state import ModeState, UiState
+from tui.web.host.caption import CaptionWriter
 from tui.web.host.mirror import Mirror
 from tui.web.links import Link, LinkTable
-from tui.web.messages import Page
 from tui.widgets.drawing.spans import count
-lazy from tui.modes.talk.panes import caption
-lazy from tui.modes.talk.view import TalkView
 
-_CAPTION_WIDTH = 1_000  # enough that no text is cut
-_CAPTION_HEIGHT = 4
+# A lab changes with every frame, which is too often to read, and to send to every viewer.
+CAPTION_INTERVAL_S = 0.25
 SHARE_ACTION = Action(
     name="share",
     scope="global",
@@ -48,11 +46,13 @@ class ShareController(Controller):
         super().__init__(context)
         self._links = links
         self._link = link
+        self._captions = CaptionWriter(context.store, context.modes)
+        self._caption_timer: asyncio.TimerHandle | None = None
 
     def start(self) -> None:
         self._links.listen(self._refresh)
-        self._links.listen(self._send_caption)
-        self._store.listen(self._send_caption)
+        self._links.listen(self._schedule_caption)
+        self._store.listen(self._schedule_caption)
         self._refresh()
         self.run_action(SHARE_ACTION)
 
@@ -72,17 +72,16 @@ class ShareController(Controller):
         self._store.set_ui_fields(records=ui.records)
         self._dashboard.request_frame()  # the dialog reads the link directly
 
+    def _schedule_caption(self) -> None:
+        if self._link.viewers and self._caption_timer is None:
+            self._caption_timer = asyncio.get_running_loop().call_later(CAPTION_INTERVAL_S, self._send_caption)
+
     def _send_caption(self) -> None:
+        self._caption_timer = None
         if self._link.viewers:
-            page = Page(caption=self._read_caption())
+            page = self._captions.build_page()
             for viewer in self._link.viewers:
                 viewer.set_page(page)
-
-    def _read_caption(self) -> str:
-        if self._store.ui.screen != "talk":
-            return ""
-        rows = caption.rows(self._store.mode_view(TalkView), self._store.ui, _CAPTION_WIDTH, _CAPTION_HEIGHT)
-        return mask_controls(" ".join(word for row in rows for word in "".join(text for text, _ in row).split()))
 
 
 class MirrorMode(Mode[ShareController]):
