@@ -7,7 +7,7 @@ from tui.state import Row
 
 
 class PaneSize(Protocol):
-    """The size of a pane's content area, in terminal cells, and whether it has a border or a title rule."""
+    """The size of a pane's content area, in terminal cells, and whether it has a border."""
 
     @property
     def content_width(self) -> int: ...
@@ -15,8 +15,6 @@ class PaneSize(Protocol):
     def content_height(self) -> int: ...
     @property
     def framed(self) -> bool: ...
-    @property
-    def has_rule(self) -> bool: ...
 
 
 class Dashboard(Protocol):

@@ -35,7 +35,7 @@ def find_clicked_event(view: ClusterView, ui: UiState, click: Click, pane: PaneS
     """Return the ID of the clicked entry, or None if the log has no entry for what is there."""
     groups = filtered_groups(view, ui)
     width, height = pane.content_width, pane.content_height
-    row = click.line - (pane.framed or pane.has_rule)
+    row = click.line - 1  # the first line has the title, with or without a border
     if click.pane == "story":
         pick = story.find_pick(view, ui, width, height, row=row, column=click.column - pane.framed)
         index = None if pick is None else _find_picked_group(view, groups, pick)
