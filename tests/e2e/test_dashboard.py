@@ -393,7 +393,9 @@ def test_run_is_reenacted_and_saved_and_a_killed_dashboard_leaves_no_worker(
     t.until("I What if", "no faults")
     t.press("I")
     # The worker has a low priority. A busy machine can also stall a node, and then the simulation says that it differs.
-    t.until("SIMULATION", r"▸.*#1 pause n\d", "This simulation (matches|differs)", "Press I", within_s=180)
+    t.until("WHAT IF", "with a pause of", within_s=180)
+    t.press("Escape")
+    t.until("SIMULATION", r"▸.*#1 pause n\d", "This simulation (matches|differs)", "Press I")
     t.press("x", "Escape")  # x would crash a node of the lab
     t.until("LIVE", QUORUM_OF_THREE)
 
@@ -407,8 +409,8 @@ def test_run_is_reenacted_and_saved_and_a_killed_dashboard_leaves_no_worker(
     dashboard = parent_of(supervisor)
     known = set(children_of(dashboard))
     t.press("I")
-    t.until("Re-enacting|SIMULATION")
-    t.wait_for(lambda: bool(set(children_of(dashboard)) - known) or "SIMULATION" in t.text)
+    t.until("Re-enacting|WHAT IF")
+    t.wait_for(lambda: bool(set(children_of(dashboard)) - known) or "WHAT IF" in t.text)
     family = ProcessWatcher(children_of(dashboard))
     os.kill(dashboard, signal.SIGKILL)
     assert family.still_there() == []

@@ -28,12 +28,12 @@ from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.why import explain_missing_causes
 from tui.modes.debugger.picture_keys import PICTURE_BY_ACTION
 from tui.modes.debugger.picture_selector import PictureSelector
-from tui.modes.debugger.slowness.exits import Exits, find_reenactor
 from tui.modes.debugger.state import DebuggerState, Picture, RunSource
 from tui.modes.debugger.target import DebugTarget
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.controller import LabController
 from tui.modes.lab.mode import LabMode
+from tui.modes.lab.slowness_exits import Exits, find_reenactor
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller

@@ -7,10 +7,10 @@ from functools import partial
 from cluster.core.types import SECOND
 from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.view import ClusterView
-from tui.modes.debugger.slowness.exits import Exits, find_reenactor
 from tui.modes.debugger.timeline_tab import TimelineTab
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.questions import Question, ask_about_outage, list_notable_questions
+from tui.modes.lab.slowness_exits import Exits, find_reenactor
 from tui.shell.controller import Context
 from tui.state import UiState
 from tui.widgets.drawing.spans import format_clock

@@ -54,6 +54,7 @@ from tui.modes.lab.reducer import (
     drop_missing_nodes,
     mark_next_zone,
 )
+from tui.modes.lab.slowness_exits import Exits, Reenactor, find_reenactor
 from tui.modes.lab.state import CHART_SPANS_S, LabState, is_topology_maximized
 from tui.modes.lab.summary import describe_lab_stopped_by_quit, summarize_lab
 from tui.shell import reducer as r
@@ -65,6 +66,8 @@ from tui.shell.keys import rejection_message
 from tui.shell.store import CommandResponse
 from tui.state import HOME_SCREEN, PreviewLine, Prompt, UiState, hints
 from tui.widgets.drawing.spans import text_of
+lazy from cluster.debugger.built_in.protocols import find_protocols
+lazy from cluster.debugger.debug_commands import WhySlow, parse_command
 lazy from tui.modes.lab.copy_text import (
     format_events,
     format_selected_row,  # not needed for the first frame
@@ -79,7 +82,8 @@ if TYPE_CHECKING:
 LOG_PANES = frozenset({"story", "events", "journal"})
 _FAULT_ROW = re.compile(r".#(\d+) ")
 PLAYBACK_PERIOD_S = 0.25
-DEBUGGER_QUERY_HINT = "Press W to ask why. To type a question, press 4 to open the timeline, then type :why."
+DEBUGGER_QUERY_HINT = "Press W to ask why, or type :why slow. For other questions, press 4 to open the timeline."
+_WHY_SLOW_USAGE = "why slow [from ZONE] — Split a write's latency into distance and faults."
 MENU_HINT = "Press a key to choose a fault, then edit its command (esc to cancel)."
 
 
@@ -512,7 +516,7 @@ class LabController(Controller):
     def validate_and_send(self, text: str) -> None:
         """Validate a command and send it, after a confirmation if it would lose the quorum or data."""
         if _is_debugger_query(text):
-            self._dashboard.show_toast(self.debugger_query_hint)
+            self._answer_query(text)
             return
         try:
             checked = validate_command(text, self._roster, self._dialect)
@@ -528,6 +532,25 @@ class LabController(Controller):
             )
         else:
             self.send(text)
+
+    def _answer_query(self, text: str) -> None:
+        """Open `why slow`, which needs no selected step. For any other question, say where to ask it."""
+        reenactor = self._find_reenactor_for(text)
+        if reenactor is None:
+            self._dashboard.show_toast(self.debugger_query_hint)
+            return
+        try:
+            command = parse_command(text, find_protocols(self._store.view.zones))
+        except UsageError as error:
+            self._dashboard.show_toast(str(error), bad=True)
+            return
+        assert isinstance(command, WhySlow), "the line begins with 'why slow'"
+        reenactor.explain_slowness(command.zone, Exits(returns_to_lab=True))
+
+    def _find_reenactor_for(self, text: str) -> Reenactor | None:
+        if text.lower().split()[:2] != ["why", "slow"] or self._store.view.has_user_nodes:
+            return None
+        return find_reenactor(self._context)
 
     def send(self, text: str) -> None:
         """Send a command without confirmation."""
@@ -582,7 +605,7 @@ class LabController(Controller):
         if self._store.ui.observer:
             return hints("  ".join(SHELL_COMMANDS))
         if _is_debugger_query(text):
-            return hints(self.debugger_query_hint)
+            return hints(_WHY_SLOW_USAGE if self._find_reenactor_for(text) else self.debugger_query_hint)
         roster = self._roster
         offers = [line[len(text) - len(_last_word(text)) :] for line in self.complete_command(text)]
         lines = hints("  ".join(offers)) if offers else ()

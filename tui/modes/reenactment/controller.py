@@ -1,8 +1,8 @@
-"""Opens the debugger on a re-enactment of the lab (`I`), and saves the lab's run as a script (`S`).
+"""Opens what if on a re-enactment of the lab (`I`), and saves the lab's run as a script (`S`).
 
 While a re-enactment loads, a prompt shows the progress. The prompt takes every key, so none reaches the lab, and
-closing it cancels the work. A second `I`, and the menu's keys after it, wait for the simulation. The prompt names any
-other key as ignored.
+closing it cancels the work. The keys of the what-if menu wait for the simulation. The prompt names any other key as
+ignored.
 """
 
 import asyncio
@@ -32,9 +32,9 @@ from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 from cluster.telemetry.view import ClusterView
 from cluster.text.output_files import write_new_file
 from tui.modes.debugger.mode import DebuggerMode
-from tui.modes.debugger.slowness.exits import Exits
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.panes.fault_selection import find_selected_fault, list_faults
+from tui.modes.lab.slowness_exits import Exits
 from tui.modes.reenactment import keys
 from tui.modes.reenactment.run import ReenactedRun, forget_drawings
 from tui.shell import reducer as r
@@ -57,7 +57,7 @@ NO_FAULT = "no fault to ask about yet: press I after a fault"
 class _Subject(NamedTuple):
     """The fault at which a re-enactment opens. In a run without faults, 0 stands for the latest rumor.
 
-    `on_opened` is called when the debugger shows it.
+    `on_opened` is called when the debugger shows it. Without it, the what-if menu opens.
     """
 
     fault_id: int
@@ -70,7 +70,7 @@ class ReenactmentController(Controller):
         super().__init__(context)
         self._lab = context.controller_for_class(LabMode)
         self._loading: asyncio.Task[object] | None = None
-        self._menu_keys: list[tuple[str, str]] | None = None  # None until a second `I`
+        self._menu_keys: list[tuple[str, str]] | None = None  # None unless the what-if menu is to open
         self._key_feedback = ""
         self.prompts = {LOADING_PROMPT: self._handle_loading_key, _FILE_PROMPT: self._handle_file_key}
         self._store.listen(self._cancel_if_dismissed)
@@ -92,7 +92,7 @@ class ReenactmentController(Controller):
 
     def _begin(self, subject: _Subject) -> None:
         if not self._shows_progress:
-            self._menu_keys = None
+            self._menu_keys = [] if subject.on_opened is None else None
             self._key_feedback = ""
             self._show_progress(subject, "reading the run")
             self._dashboard.run_in_background(self._open(subject), "re-enact")

@@ -9,8 +9,8 @@ REENACT = Action(
     key_label="I",
     group="look",
     label="What if",
-    description="Open the debugger on a simulation of this run, at the latest fault or the one selected on the Faults "
-    "screen. With zones and no recent fault, it opens at the present. The lab keeps running. Press esc to go back.",
+    description="Ask what if about a simulation of this run, at the latest fault or the one selected on the Faults "
+    "screen. With zones and no recent fault, it opens at the present. Press esc for the debugger, then for the lab.",
     keywords="what if: re-enact the run with another fault or setting",
     order=-2,
 )

@@ -145,7 +145,6 @@ TERMINAL_SHOTS = (
         (
             *_ASK_WHY,
             Cue(keys="I"),
-            Cue("Press I to ask", 0.5, "I"),
             Cue("with a pause of 100 ms", 0.5, _DOWN + "\r"),
             Cue("RERUNS EACH", 0.5),
         ),

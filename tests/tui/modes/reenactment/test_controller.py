@@ -82,9 +82,14 @@ async def until(pilot, condition):
 
 
 async def reenact(app, pilot):
+    """Press I and close the menu of questions. Return the menu's first line."""
     await pilot.press("I")
-    await until(pilot, lambda: app.store.mode_view(DebugView).reenactment or toasts(app))
+    await until(pilot, lambda: toasts(app) or (isinstance(app.screen, Overlay) and "▸" in text_of(app, "overlay")))
     assert toasts(app) == []
+    header = text_of(app, "overlay").splitlines()[0]
+    await pilot.press("escape")
+    await painted(pilot)
+    return header
 
 
 def selected_ms(app):
@@ -97,7 +102,7 @@ async def test_opens_at_the_latest_fault_and_escape_returns_last_and_frees_the_r
         await pilot.press("2")
         await painted(pilot)
         assert "I What if" in text_of(app, "keys")
-        await reenact(app, pilot)
+        assert "WHAT IF  simulated" in await reenact(app, pilot)
         assert selected_ms(app) == 900
         assert "SIMULATION of the live run" in text_of(app, "title")
         assert "matches the live run" in text_of(app, "narrator")
@@ -125,7 +130,7 @@ async def test_opens_at_the_selected_fault_and_says_where_it_differs(replay):
     impossible = elect(1_500, "n5", 7)
     async with replay((*RUN, impossible)) as (app, pilot):
         await pilot.press("6", "up")
-        await reenact(app, pilot)
+        assert "the simulation differs from the live run" in await reenact(app, pilot)
         assert selected_ms(app) == 500
         assert "n5 won term 7" in text_of(app, "narrator")
         await pilot.press("up")
@@ -176,7 +181,7 @@ async def test_loading_names_an_ignored_key_and_keeps_those_for_the_menu(replay,
         await pilot.press("I", "2")
         await until(pilot, lambda: stopped_workers)
         assert "2 was ignored" in text_of(app, "narrator")
-        await pilot.press("I", "down")
+        await pilot.press("down")
         await painted(pilot)
         assert "then the menu opens" in text_of(app, "narrator")
         stopped_workers[0].send_signal(signal.SIGCONT)
@@ -243,7 +248,13 @@ async def test_healthy_lab_with_zones_answers_why_slow_and_offers_what_if(replay
         await painted(pilot)
         assert app.store.ui.screen == "live"
 
-        await pilot.press("I", "I")
+        await pilot.press("colon", *"why slow from eu", "enter")
+        await wait_for("overlay", "The median write from eu takes 161 ms")
+        await pilot.press("escape")
+        await painted(pilot)
+        assert app.store.ui.screen == "live"
+
+        await pilot.press("I")
         await wait_for("overlay", "with the leader in eu")
         assert "n1 leads from us" in text_of(app, "overlay")
 

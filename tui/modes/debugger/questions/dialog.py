@@ -10,6 +10,7 @@ from cluster.core.errors import FaultlineError, UsageError
 from cluster.debugger.debug_commands import DelayMessage, Drop, WhatIf, parse_command
 from cluster.debugger.debugger import QUESTIONS_UNSUPPORTED_TEXT
 from cluster.sim.debugging.debugger import Debugger, QuestionResult
+from cluster.sim.questions.answer import DIFFERS_FROM_LIVE
 from cluster.sim.questions.menu import Menu, build_menu
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.questions.worker import QuestionWorker
@@ -56,6 +57,14 @@ class QuestionDialog:
         self.typed_ahead: deque[tuple[str, str]] = deque()
         self.has_opened_command_line = False
         self.on_menu_loaded: Callable[[], object] = lambda: None
+
+    @property
+    def differs_from_live(self) -> bool:
+        """Whether the shown answer, or else the run as a whole, is unlike the live run that it re-enacts."""
+        if self.result is not None:
+            return any(note.code == DIFFERS_FROM_LIVE for note in self.result.what_if.notes)
+        reenactment = self._run.view.reenactment
+        return reenactment is not None and not reenactment.is_faithful
 
     def open(self, line: str) -> None:
         """Show the dialog for a `what if` command. Raise `UsageError` if the command is invalid."""

@@ -2,7 +2,7 @@
 
 from textual import events
 
-from cluster.sim.questions.answer import DIFFERS_FROM_LIVE, Answer
+from cluster.sim.questions.answer import Answer
 from cluster.sim.questions.chart import draw_chart, list_notes
 from cluster.sim.questions.menu import Menu
 from cluster.sim.questions.table import draw_table
@@ -31,9 +31,8 @@ class QuestionScreen(Overlay):
         dialog.on_menu_loaded = lambda: self.call_later(self._press_typed_ahead)
 
     def render_header(self, ui: UiState) -> Row:
-        result = self._dialog.result
         remark = Span("  simulated", "dim")
-        if result is not None and any(note.code == DIFFERS_FROM_LIVE for note in result.what_if.notes):
+        if self._dialog.differs_from_live:
             remark = Span("  the simulation differs from the live run", "warn")
         return (Span("WHAT IF", "title"), remark)
 

@@ -7,7 +7,7 @@ from cluster.core.errors import FaultlineError
 from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.slowness.answer import SlowWrite
 from tui.modes.debugger.run import DebugRun
-from tui.modes.debugger.slowness.exits import Exits
+from tui.modes.lab.slowness_exits import Exits
 from tui.shell.dashboard import Dashboard
 
 TASK_NAME = "explain a slow write"
