@@ -142,8 +142,11 @@ class RandomUser:
         prompt = app.store.ui.prompt
         if prompt is None and isinstance(app.screen, ModeScreen | InspectorScreen):
             highlighted = read_highlight(app)
-            assert highlighted or not isinstance(app.screen, LabScreen | InspectorScreen), self._describe("no target")
             text = render_text(app)
+            if named := re.search(r"x g i target ((?:n\d+ ?)+)", text):  # the cursor is on a fault
+                assert not highlighted, self._describe("a node is highlighted beside the selected fault")
+                highlighted = set(named[1].split())
+            assert highlighted or not isinstance(app.screen, LabScreen | InspectorScreen), self._describe("no target")
             if named := re.search(r" target ((?:n\d+ ?)+)", text):
                 assert highlighted == set(named[1].split()), self._describe("a pane highlights another node")
             has_marks = re.search(r"\d marked\)|p partitions", text) is not None

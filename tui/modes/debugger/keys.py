@@ -288,8 +288,8 @@ def footer(ui: UiState) -> Footer:
 
 
 def add_back_key(groups: Sequence[Mapping[str, int]], ui: UiState) -> Sequence[Mapping[str, int]]:
-    """In the timeline tab, list `esc`, which leads back to the lab."""
-    if not ui.mode_state(DebuggerState).is_timeline_tab:
+    """In the timeline tab and in a re-enactment of the lab, list `esc`, which leads back to the lab."""
+    if not ui.has_lab:
         return groups
     *others, last = groups
     return (*others, {"back": BACK_PRIORITY, **last})

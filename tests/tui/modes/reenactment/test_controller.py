@@ -107,6 +107,7 @@ async def test_opens_at_the_latest_fault_and_escape_returns_last_and_frees_the_r
         assert "SIMULATION of the live run" in text_of(app, "title")
         assert "matches the live run" in text_of(app, "narrator")
         assert "Press I to ask what if" in text_of(app, "narrator")
+        assert "esc Back" in text_of(app, "keys")
         assert [action.name for action in app.modes.offered_actions(app.store.ui) if action.role != "all"] == []
         trace = weakref.ref(app.store.mode_view(DebugView).branch.trace)
 
