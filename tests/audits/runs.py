@@ -150,6 +150,18 @@ class GeneratedRun:
     end_us: int
     findings: dict = field(default_factory=dict)  # for an audit to keep what it has found in the reruns
     _reruns: dict = field(default_factory=dict)
+    is_live = False
+
+    @property
+    def seed(self):
+        return self.branch.setup.seed
+
+    @property
+    def settings(self):
+        """The commands that change settings and distances, and the names of the zones."""
+        setup = self.branch.setup
+        lines = tuple(line for line in setup.script if line.split()[2] in ("set", "rtt"))
+        return (*lines, " ".join(setup.zones.names)) if setup.zones else lines
 
     def rerun(self, kept, *, seed=0, from_step=0, by_role=False):
         """Return the raw records of the run with only the faults whose numbers are in `kept`.

@@ -14,6 +14,7 @@ from tests.audits.runs import generate_run
 from tests.audits.why.clauses import find_false_clauses
 from tests.audits.why.events import KINDS, Event, list_events
 from tests.audits.why.experiments import Experiments
+from tests.audits.why.omissions import find_omissions, list_justified_faults
 
 
 @dataclass(frozen=True)
@@ -40,14 +41,13 @@ def ask(run, event):
 
 def judge_run(run, ask=ask):
     """Judge the answers about one random event of each kind that the run has after its first fault."""
-    seed = run.branch.setup.seed
+    seed = run.seed
     rng = random.Random(seed)
     faults = tuple(
         f"#{number} at {start.event.at_us / 1e6:.3f} s: {start.event.text} ({len(run.branch.nodes)} nodes)"
         for number, start in run.faults.items()
     )
-    faults += tuple(line for line in run.branch.setup.script if line.split()[2] in ("set", "rtt"))
-    faults += (" ".join(run.branch.setup.zones.names),) if run.branch.setup.zones else ()
+    faults += run.settings
     for kind in KINDS:
         events = list_events(run, run.rerun(run.faults), kind)
         events = [event for event in events if event.at_us >= run.faults[1].event.at_us]
@@ -59,8 +59,10 @@ def judge_run(run, ask=ask):
         except NotReached as error:
             yield Judgement(seed, faults, event, "", (f"no answer: {error}",))
             continue
-        errors = Experiments(run, event, answer.step).find_errors(set(answer.faults))
-        errors += find_false_clauses(run, answer)
+        errors = find_false_clauses(run, answer) + find_omissions(run, event, answer)
+        if not run.is_live:  # a live run cannot be repeated
+            justified = list_justified_faults(run, event, answer)
+            errors += Experiments(run, event, answer.step).find_errors(set(answer.faults), justified)
         yield Judgement(seed, faults, event, answer.conclusion, tuple(errors))
 
 
@@ -79,6 +81,8 @@ def format_report(judgements):
     runs = len({judgement.seed for judgement in judgements})
     right = len(judgements) - len(wrong)
     share = right / len(judgements)
+    false = sum(any(error.startswith(("false", "unchecked")) for error in each.errors) for each in wrong)
+    lines.append(f"{false} conclusions have a false or unchecked clause")
     lines.append(f"{right} of {len(judgements)} conclusions ({share:.1%}) about {runs} runs are right")
     return "\n".join(lines)
 

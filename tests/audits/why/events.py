@@ -17,7 +17,7 @@ from cluster.telemetry.tracing.turns import ExternalEvent, Turn
 
 MOMENTS = ("election", "candidacy", "step-down", "suspicion", "violation")
 # For each lasting state, how long it has lasted when the audit asks. A healthy cluster is far quicker than this.
-STATE_AGES_US = {"uncommitted": 150 * MS, "no leader": 100 * MS, "no writes": 400 * MS}
+STATE_AGES_US = {"uncommitted": 150 * MS, "no leader": 100 * MS, "no writes": 400 * MS, "campaign": 400 * MS}
 KINDS = (*MOMENTS, *STATE_AGES_US)
 _SAMPLE_INTERVAL_US = 100 * MS
 # A rerun's clients write at other moments, and its nodes have other election timeouts.
@@ -130,15 +130,39 @@ def list_write_times(records):
         for request in turn.input.requests if isinstance(turn.input, ClientBatch) else (turn.input,):
             if isinstance(request, FromClient) and not isinstance(request.operation, Get):
                 writes.add(request.token)
-        if turn.change("applied") and turn.change("role") is None:
+        if turn.replies is None:  # a live trace has none, and every entry but a leader's first is a write
+            times_us += [turn.at_us] if turn.change("commit") else []
+        elif turn.change("applied") and turn.change("role") is None:
             times_us += [turn.at_us for reply in turn.replies if reply.token in writes]
     return times_us
 
 
-def _sample_periods(kind, periods):
+def _sample_periods(kind, periods, topic=None):
     for start_us, until_us in periods:
         for at_us in range(start_us + STATE_AGES_US[kind], until_us, _SAMPLE_INTERVAL_US):
-            yield Event(kind, at_us, kind)
+            yield Event(kind, at_us, topic or kind)
+
+
+def _find_long_campaigns(records, end_us):
+    """Find the running nodes that have had the role of a candidate or a precandidate for some time."""
+    campaigns = {}  # node -> its role, and the time at which it took that role
+    found = []
+
+    def end(node, until_us):
+        if node in campaigns:
+            role, start_us = campaigns.pop(node)
+            found.extend(_sample_periods("campaign", [(start_us, until_us)], f"role {role} of {node}"))
+
+    for record in records:
+        if isinstance(record, Turn) and (role := record.change("role")):
+            end(record.node, record.at_us)
+            if "candidate" in role.after:
+                campaigns[record.node] = (role.after, record.at_us)
+        elif isinstance(record, ExternalEvent) and isinstance(record.event, ProcessChanged):
+            end(record.event.node, record.event.at_us)
+    for node in list(campaigns):
+        end(node, end_us)
+    return sorted(found, key=lambda event: event.at_us)
 
 
 def _find_write_stalls(records, end_us):
@@ -155,4 +179,5 @@ _FINDERS = {
     "uncommitted": _find_uncommitted_entries,
     "no leader": lambda records, end_us: _sample_periods("no leader", list_leaderless_periods(records, end_us)),
     "no writes": _find_write_stalls,
+    "campaign": _find_long_campaigns,
 }

@@ -25,12 +25,15 @@ class Experiments:
         # An event before the first fault, such as the first election, is not a recurrence.
         self._previous_us = max([*earlier_us, run.faults[1].event.at_us - 1])
 
-    def find_errors(self, named):
-        """Return a line for each way in which the faults `named` are not the event's causes."""
+    def find_errors(self, named, justified):
+        """Return a line for each way in which the faults `named` are not the event's causes.
+
+        The faults in `justified` answer another part of the question, so they are never innocent.
+        """
         errors = [f"names #{number}, which had not begun" for number in sorted(named - self._faults)]
         needed = filter(self._is_needed, sorted(self._faults - named))
         errors += [f"omits #{number}, which is needed" for number in needed]
-        innocent = filter(self._is_innocent, sorted(self._faults & named))
+        innocent = filter(self._is_innocent, sorted((self._faults & named) - justified))
         errors += [f"names #{number}, which is innocent" for number in innocent]
         if not named and not errors and not self._ever_recurs(set(), since=1):
             errors.append("names no fault, although the event needs one")

@@ -2,17 +2,24 @@
 
 import re
 from collections import defaultdict
+from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 
-from cluster.core.types import SECOND
+from cluster.core.types import MS, SECOND
 from cluster.debugger import blockers
 from cluster.debugger.answers.hindrances import Conditions
-from tests.audits.runs import generate_run
+from cluster.debugger.raft import outages
+from cluster.sim.branches.branch import Branch
+from cluster.sim.setup import Setup
+from cluster.telemetry.events import FaultBegan
+from tests.audits.runs import GeneratedRun, generate_run
+from tests.audits.why import live
 from tests.audits.why.audit import ask, audit, format_report, judge_run
 from tests.audits.why.clauses import find_false_clauses
-from tests.audits.why.events import KINDS, list_events
+from tests.audits.why.events import KINDS, Event, list_events
+from tests.audits.why.omissions import find_omissions
 
 pytestmark = pytest.mark.exhaustive
 
@@ -21,14 +28,14 @@ QUICK_SEEDS = range(16)
 PLACES_SEEDS = (2, 5)
 CAUGHT_ENOUGH = 4  # more than the audit of the quick seeds allows, so a planted error need not be tried further
 FULL_SEEDS = range(30_000, 30_750)  # no explanation was fixed against these
+CALM = {"nodes": 3, "clients": 1, "think_us": 20 * MS, "uniform_environment": True}
+RECORDING = Path(__file__).parents[2] / "released" / "39103c26" / "recording-1-messages.flt"
 
 
 def name_every_fault(run, event):
     answer = ask(run, event)
     faults = [number for number, start in run.faults.items() if start.step <= answer.step]
-    # The words cite them too, so that only the reruns can object.
-    citations = "".join(f" (fault #{number})" for number in faults)
-    return replace(answer, faults=tuple(faults), conclusion=answer.conclusion + citations)
+    return replace(answer, faults=tuple(faults))
 
 
 def name_no_fault(run, event):
@@ -61,6 +68,9 @@ PLANTED = {
     "gives the node's own reading": (reword(r" by its clock, but really for \d+ ms", ""), "false clause"),
     "mistakes a pause for a crash": (reword("paused", "down"), "false clause"),
     "adds 100 ms to a silence": (reword(r"(?<=silent for )\d", lambda digit: str(int(digit[0]) + 1)), "false clause"),
+    "adds words without a check": (reword(r"\.$", ", as usual."), "unchecked words: as usual"),
+    "hides why a campaign fails": (reword(r" n\d has not been elected.*", ""), "is not elected"),
+    "miscounts copies": (reword(r"(?<=on disk at )\d", lambda digit: str(int(digit[0]) + 1)), "false clause"),
     "invents a rival": (reword(r"timed out first", "timed out first; n9 lost because it was late"), "false clause"),
 }
 
@@ -73,10 +83,11 @@ def judgements():
         run = generate_run(seed)
         real = list(judge_run(run))
         found["real"] += real
-        for name, (ask_wrongly, _) in PLANTED.items():
+        for name, (ask_wrongly, complaint) in PLANTED.items():
             if len(found[name]) < CAUGHT_ENOUGH:
-                pairs = zip(judge_run(run, ask_wrongly), real, strict=True)
-                found[name] += [planted for planted, original in pairs if planted.errors and not original.errors]
+                for planted, original in zip(judge_run(run, ask_wrongly), real, strict=True):
+                    if not original.errors and any(complaint in error for error in planted.errors):
+                        found[name].append(planted)
     return found
 
 
@@ -93,9 +104,7 @@ def test_conclusions_are_right(judgements):
 
 @pytest.mark.parametrize("name", PLANTED)
 def test_planted_error_fails_the_audit(judgements, name):
-    caught = judgements[name]
-    assert len(caught) > (1 - RIGHT_SHARE_MIN) * len(judgements["real"])
-    assert any(PLANTED[name][1] in error for judgement in caught for error in judgement.errors)
+    assert len(judgements[name]) > (1 - RIGHT_SHARE_MIN) * len(judgements["real"])
 
 
 def test_conclusions_about_zones_and_settings_are_right():
@@ -135,6 +144,61 @@ def test_link_that_a_fault_does_not_affect_fails_the_audit():
     blame_partition = reword(r"packet loss \(fault #2\) dropped", "a partition (fault #1) blocked")
     errors = judge_uncommitted_entry(70_085, blame_partition).errors
     assert "false clause: (fault #1) blocked n2's traffic with n1 and n3" in errors
+
+
+def generate_scripted_run(*script, until_us, **options):
+    setup = Setup(steps=until_us // 100, fault_kinds=(), script=script, **options)
+    branch = Branch("a", setup)
+    branch.step_at(until_us)
+    starts = [record for record in branch.trace.events if isinstance(record.event, FaultBegan)]
+    return GeneratedRun(branch, {record.event.id: record for record in starts}, until_us)
+
+
+def test_split_vote_in_which_a_candidate_had_a_majority_fails_the_audit():
+    run = generate_scripted_run("at 1 crash leader for 3s", until_us=2 * SECOND, seed=37, clients=1)
+    election = list_events(run, run.rerun(run.faults), "election")[-1]
+    assert find_false_clauses(run, ask(run, election)) == []
+    call_it_split = reword(r"n1 had a majority.*", "n1 and n2 split the vote in term 2.")
+    errors = find_false_clauses(run, call_it_split(run, election))
+    assert errors == ["false clause: n1 and n2 split the vote in term 2"]
+
+
+def test_fault_that_is_left_out_of_a_missing_majority_fails_the_audit():
+    run = generate_scripted_run("at 0.5 pause n1 7s", "at 1 crash n3", until_us=2 * SECOND, seed=1, **CALM)
+    outage = Event("no leader", run.faults[2].event.at_us + 100 * MS, "no leader")
+    answer = ask(run, outage)
+    assert find_omissions(run, outage, answer) == []
+    errors = find_omissions(run, outage, replace(answer, faults=(2,)))
+    assert errors == ["leaves out a fault that keeps a majority from forming"]
+
+
+def test_rejected_candidate_that_is_said_to_ask_for_votes_fails_the_audit():
+    script = ("at 1 isolate followers.1 for 2s", "at 3 crash leader for 4s")
+    run = generate_scripted_run(*script, until_us=4 * SECOND, seed=4, **CALM)
+    outage = Event("no leader", 3_300 * MS, "no leader")
+    assert find_omissions(run, outage, ask(run, outage)) == []
+    hide_rejection = reword(r"n3 rejected.*", "n2 is asking for votes.")
+    errors = find_omissions(run, outage, hide_rejection(run, outage))
+    assert errors == ["leaves out that n2 has been rejected, and cannot win"]
+
+
+def test_conclusions_about_a_live_recording_are_right():
+    found = live.audit([live.load_run(RECORDING)])
+    assert {"election", "no leader", "no writes"} <= {judgement.event.kind for judgement in found}
+    assert right_share(found) == 1, format_report(found)
+
+
+def test_shutdown_that_is_blamed_for_an_outage_fails_the_audit():
+    blame_shutdown = patch(outages, "_exclude_shutdown", lambda trace, step, at_us: (step, at_us))
+    found = list(live.judge_end(live.load_run(RECORDING), blame_shutdown))
+    assert [bool(judgement.errors) for judgement in found] == [True, True]
+
+
+@pytest.mark.slow
+@pytest.mark.processes
+def test_conclusions_about_new_live_recordings_are_right():
+    found = live.audit(map(live.record_run, range(12)))
+    assert right_share(found) >= RIGHT_SHARE_MIN, format_report(found)
 
 
 @pytest.mark.slow
