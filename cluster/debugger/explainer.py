@@ -197,6 +197,10 @@ class Explainer:
         """Describe a node's state for `show NODE`."""
         return ()
 
+    def list_outcome(self, trace: RunTrace, event: Claim, step: int) -> Sequence[Claim]:
+        """List what has come of an explained event by `step`, such as the rejections of a campaign."""
+        return ()
+
     def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
         """List what is unusual about a node at `step`, for `why NODE`."""
         return ()

@@ -35,9 +35,10 @@ def explain_missing_acks(trace: RunTrace, appended: Turn, index: int, step: int,
     leader = appended.node
     conditions = Conditions(trace, appended.at_us, at_us, step)
     voters = list_voters(trace, leader, step)
-    acknowledged = _list_acknowledging_voters(trace, leader, index, appended, step)
-    own = conditions.list_stops(leader)
     step_down = find_next_role_change(trace, appended, step)
+    last_led_step = step if step_down is None else step_down.step - 1  # a follower ignores acknowledgements
+    acknowledged = _list_acknowledging_voters(trace, leader, index, appended, last_led_step)
+    own = conditions.list_stops(leader)
     if step_down is not None and step_down.input_kind == START:
         own = [stop._replace(end_us=FOREVER_US) if stop.blocker.cause == "down" else stop for stop in own]
     elif step_down is not None:
@@ -73,7 +74,7 @@ def explain_missing_acks(trace: RunTrace, appended: Turn, index: int, step: int,
 
     others = [blocker for blocker in blockers if blocker.cause != "stepped_down"]
     cause = describe_blockers(others, name_traffic).then(", and ", distance)
-    if step_down is None or len(others) == len(blockers):
+    if step_down is None or step_down.input_kind == START or (others and len(others) == len(blockers)):
         return cause
     resignation = explain_step_down(trace, step_down)
     return resignation if cause.faults <= resignation.faults else cause.then(", and ", resignation)

@@ -10,14 +10,20 @@ from cluster.debugger.blockers import Cause
 from cluster.debugger.claims import Claim, ClientsCutOff, InputHandled, InvariantViolated, Lack, MessageInput, Outage
 from cluster.debugger.raft import entry_claims
 from cluster.debugger.raft.acknowledgements import explain_missing_acks
-from cluster.debugger.raft.claims import RaftEffects, RaftTimerInput, VoteCast
+from cluster.debugger.raft.campaigns import explain_defeat
+from cluster.debugger.raft.claims import NodeStatus, RaftEffects, RaftTimerInput, VoteCast
 from cluster.debugger.raft.cut_off_clients import describe_cut_off_zones, find_cut_off_zones
 from cluster.debugger.raft.election_claims import TimerReset, VoteRejected
 from cluster.debugger.raft.entries import list_entries_at_index
-from cluster.debugger.raft.leader_loss import explain_step_down, explain_timeout
+from cluster.debugger.raft.leader_loss import explain_step_down, explain_timeout, find_campaign_timeout
 from cluster.debugger.raft.leader_terms import find_newest_term
 from cluster.debugger.raft.leases import explain_broken_lease
-from cluster.debugger.raft.missing_leader import conclude_missing_leader, explain_campaign, explain_election
+from cluster.debugger.raft.missing_leader import (
+    conclude_missing_leader,
+    explain_campaign,
+    explain_election,
+    give_as_cause,
+)
 from cluster.debugger.raft.rendering import format_entry_range
 from cluster.debugger.raft.rivals import describe_rivals
 from cluster.debugger.raft.stalled_writes import conclude_stalled_writes
@@ -76,14 +82,22 @@ def _conclude_turn(trace: RunTrace, handled: InputHandled, effects: RaftEffects,
         if role.before == "leader":
             return explain_step_down(trace, turn, "because")
     if handled.input == RaftTimerInput(election=True) or (role is not None and role.after == "candidate"):
-        if not turn.sent and not turn.writes:
-            return _explain_campaign(trace, turn).within(f"{node}'s election timer expired")
-        return _explain_campaign(trace, turn).within(f"{node} started an election")
+        is_idle = not turn.sent and turn.change("term") is None
+        event = f"{node}'s election timer expired" if is_idle else f"{node} started an election"
+        return _explain_campaign(trace, turn).within(event).then(". ", _conclude_defeat(trace, handled, chain))
     if effects.votes:
         vote = effects.votes[0]
         campaign = find_causing_turn(trace, turn)
         cause = Cause("; the trace does not show why") if campaign is None else _explain_campaign(trace, campaign)
         return cause.within(f"{_conclude_vote(node, vote)}. {vote.candidate} started the election")
+    return Cause()
+
+
+def _conclude_defeat(trace: RunTrace, began: InputHandled, chain: Sequence[Claim]) -> Cause:
+    """Return the sentence about a campaign's outcome, if the answer has a later state of the campaigning node."""
+    for claim in chain:
+        if isinstance(claim, NodeStatus) and claim.node == began.node and claim.step > began.step:
+            return explain_defeat(trace, claim)
     return Cause()
 
 
@@ -96,11 +110,18 @@ def _conclude_election(trace: RunTrace, won: Turn, chain: Sequence[Claim]) -> Ca
 def _explain_campaign(trace: RunTrace, turn: Turn) -> Cause:
     """Return the end of a sentence about a turn in which a node's timer expired, or its new term began."""
     term = find_newest_term(trace, turn.step - 1)
+    timeout = turn
+    if trace.value_before(turn, "role") == "precandidate":
+        timeout = find_campaign_timeout(trace, turn) or turn
+    own_term = trace.int_value(turn.node, "term", timeout.step - 1)
+    known = find_newest_term(trace, timeout.step - 1, term_max=own_term)
+    if known is not None and term is not None and known.term < term.term:
+        # The node had not learned of the newest leader when it timed out, so it missed an earlier one.
+        return give_as_cause(explain_timeout(trace, known, timeout))
     if term is None or term.end is not None or turn.change("term") is not None:
         return explain_campaign(trace, term, turn.step, turn.at_us)
     # The leader still leads, so only this node may have lost it.
-    cause = explain_timeout(trace, term, turn)
-    return cause.within(" because ") if cause.text else Cause("; the trace does not show why")
+    return give_as_cause(explain_timeout(trace, term, turn))
 
 
 def _conclude_vote(node: NodeId, vote: VoteCast) -> str:

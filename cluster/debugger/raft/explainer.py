@@ -14,6 +14,7 @@ from cluster.debugger.blockers import Cause
 from cluster.debugger.claims import Claim, InputHandled, Lack, MessageSummary, Outage
 from cluster.debugger.explainer import Causes, Explainer, StateListing, SuggestedStep, ViolationQuery
 from cluster.debugger.raft import rendering  # noqa: F401 - registers the text of the claims
+from cluster.debugger.raft.campaigns import list_campaign_outcome
 from cluster.debugger.raft.claims import NonVoter
 from cluster.debugger.raft.commitment import explain_commit
 from cluster.debugger.raft.conclusions import conclude_raft
@@ -118,6 +119,9 @@ class RaftExplainer(Explainer):
     def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
         """Describe a node's role, term and log position, for `show NODE`."""
         return [build_node_status(trace, node, step)]
+
+    def list_outcome(self, trace: RunTrace, event: Claim, step: int) -> Sequence[Claim]:
+        return list_campaign_outcome(trace, event, step)
 
     def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
         """Report Raft-specific problems of a node.

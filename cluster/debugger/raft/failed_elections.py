@@ -13,6 +13,7 @@ from cluster.commands.places import TIMEOUT_COMMITS_MIN
 from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import RequestVote, RequestVoteResponse
 from cluster.core.raft.quorum import majority
+from cluster.core.raft.reasons import VoteRule
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.debugger.answers.hindrances import Conditions, measure_delay_us, weigh_places
 from cluster.debugger.answers.settings import (
@@ -24,9 +25,10 @@ from cluster.debugger.answers.settings import (
     list_hasty_nodes,
 )
 from cluster.debugger.blockers import Blocker, Cause, Hindrance, Wait, describe_blockers, find_blockers
+from cluster.debugger.raft.campaigns import CAMPAIGNING, describe_rejections, find_rejections
+from cluster.debugger.raft.contests import Contest, find_lost_contest
 from cluster.debugger.raft.leader_loss import measure_timeout_us
 from cluster.debugger.raft.leader_terms import list_candidacies
-from cluster.debugger.raft.rivals import find_split_vote
 from cluster.debugger.raft.summaries import is_election_timeout
 from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.tracing.turns import LostMessage, Turn
@@ -37,7 +39,6 @@ _VOTING_US: Final[Micros] = 50 * MS  # a healthy election takes a few millisecon
 _USUAL_ROUNDS: Final = 2  # a healthy cluster needs one timeout to miss its leader, and may need one more to elect one
 # Only the end of a longer outage is weighed. An election would fit into it many times, so it shows what prevents one.
 _PERIOD_MAX_US: Final[Micros] = 5 * SECOND
-_CAMPAIGNING: Final = ("precandidate", "candidate")
 _STOPPED: Final = ("down", "paused")
 _NO_DISK: Final = ("hung_disk", "failed_disk")
 _SLOWING: Final = ("delay", "throttle", "slow_disk", "fast_clock", "slow_clock")
@@ -110,15 +111,24 @@ class Elections:
                 describe_no_majority(self._trace, self._voters, blockers) if blockers else self._describe_lost_votes()
             )
         split = self._describe_lost_votes()
-        if is_won and (split.text or is_short) and not any(map(self._is_late_vote, self._turns)):
+        contest = self._find_lost_contest()
+        is_late = any(map(self._is_late_vote, self._turns)) or bool(contest and contest.late_voter)
+        if is_won and (split.text or is_short) and not is_late:
             return split  # votes that were slow, but in time, only changed when the winner was elected
         return self._describe_slow_votes(news)
 
     def describe_progress(self) -> str:
         """Say how far elections that take their usual course have come."""
-        candidates = [node for node in self._running if self._trace.value(node, "role", self._step) in _CAMPAIGNING]
-        if candidates:
-            return f"{join_words(candidates)} {'is' if len(candidates) == 1 else 'are'} asking for votes"
+        outdated = self._describe_outdated_candidates()
+        candidates = [node for node in self._running if self._trace.value(node, "role", self._step) in CAMPAIGNING]
+        hopeful = [node for node in candidates if node not in outdated]
+        sentences = list(outdated.values())[:1]  # one example makes the point
+        if hopeful:
+            sentences.append(f"{join_words(hopeful)} {'is' if len(hopeful) == 1 else 'are'} asking for votes")
+        elif outdated:
+            sentences.append(self._describe_waiting_candidates())
+        if sentences:
+            return ". ".join(filter(None, sentences))
         has_gap = any(self._trace.find_gap(node, self._step, self._step) for node in self._running)
         # The followers of a leader that steps down may have timed out just before.
         turns = _list_turns_since(self._trace, self._conditions.start_us - self._timeout_us, self._step)
@@ -129,6 +139,29 @@ class Elections:
         recent = _list_turns_since(self._trace, self._conditions.end_us - self._timeout_us, self._step)
         is_heard = any(turn.change("leader_heard_us") for turn in recent)
         return "the followers still hear from it, so none starts an election" if is_heard else ""
+
+    def _describe_outdated_candidates(self) -> dict[NodeId, str]:
+        """Return the rejections of each node that has timed out, but whose log is too old to win."""
+        clauses = {}
+        electable = self._list_electable()
+        for node in self._running:
+            is_campaigning = self._trace.value(node, "role", self._step) in CAMPAIGNING
+            if node in electable or not (is_campaigning or any(turn.node == node for turn in self._timeouts)):
+                continue
+            rejections = find_rejections(self._trace, node, self._step)
+            ahead = {voter: each for voter, each in rejections.items() if each.reason.code is VoteRule.LOG_BEHIND}
+            if ahead:
+                clauses[node] = describe_rejections(node, ahead)
+        return clauses
+
+    def _describe_waiting_candidates(self) -> str:
+        """Say that the nodes that can win have not timed out yet, if that is so."""
+        electable = self._list_electable()
+        is_waiting = all(self._trace.value(node, "role", self._step) == "follower" for node in electable)
+        if not electable or not is_waiting or any(turn.node in electable for turn in self._timeouts):
+            return ""
+        timers = "its timer has" if len(electable) == 1 else "their timers have"
+        return f"Only {join_words(electable)} can win, and {timers} not expired"
 
     def _list_hindrances(self) -> list[Hindrance]:
         """List the hindrances. A delay has the share of the election timeout that it takes up as its strength."""
@@ -157,13 +190,16 @@ class Elections:
             lost = None if message is None else self._trace.message_outcome(message, self._step)
             if isinstance(lost, LostMessage) and lost.cause == "dropped":
                 return Cause(f"the user dropped {sent.sender}'s {sent.kind} to {sent.receiver}")
-        # The newest election may yet be won, or just has been.
-        term, rivals = find_split_vote(self._turns, {max(self._terms, default=-1)})
-        split = Cause(f"{join_words(rivals)} split the vote in term {term}") if rivals else Cause()
+        contest = self._find_lost_contest()
+        split = Cause(contest.describe()) if contest else Cause()
         distance = self._blame_distance()
         if distance.text and not split.text and len(self._terms) > 1:
             split = Cause(f"{format_count(len(self._terms) - 1, 'election')} failed")
         return split.then(": ", distance)
+
+    def _find_lost_contest(self) -> Contest | None:
+        # The newest election may yet be won, or just has been.
+        return find_lost_contest(self._trace, self._turns, {max(self._terms, default=-1)})
 
     def _blame_distance(self) -> Cause:
         """Say that the timeout is short for the distance, if terms have been wasted or votes cannot come in time."""
@@ -188,11 +224,14 @@ class Elections:
     def _describe_idle_candidates(self, blockers: Sequence[Blocker]) -> Cause:
         cause = describe_blockers(blockers, "the votes")
         slow = {blocker.node for blocker in blockers if blocker.cause == "slow_clock"}
-        electable = [node for node in self._running if self._count_possible_votes(node) >= majority(len(self._voters))]
+        electable = self._list_electable()
         has_stood = any(turn.node in electable for turn in self._timeouts)
         if len(electable) == 1 and electable[0] in slow and not has_stood:
             return cause.within(f"only {electable[0]} has a log that can win, and it never stood: ")
         return cause.within("the nodes that could win were slow to stand: ")
+
+    def _list_electable(self) -> list[NodeId]:
+        return [node for node in self._running if self._count_possible_votes(node) >= majority(len(self._voters))]
 
     def _count_possible_votes(self, node: NodeId) -> int:
         return sum(self._logs[peer] <= self._logs[node] for peer in self._running)

@@ -7,6 +7,7 @@ followers that timed out began a newer term. Each such step goes back in time, a
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from cluster.commands import model
 from cluster.core.effects import TIMEOUT, FromPeer, OperatorCommand
 from cluster.core.raft.descriptions import describe_role_change
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, InstallSnapshot, InstallSnapshotResponse
@@ -57,7 +58,7 @@ def explain_lost_leader(trace: RunTrace, term: LeaderTerm, step: int) -> Cause:
     role = build_raft_effects(candidacy).role
     if role is not None and role.cause is not None and role.cause.code is RoleEvent.LEADERSHIP_TRANSFER:
         return Cause(f"{join_words(role.cause.nodes)} transferred its leadership")
-    timeout = next(filter(_starts_campaign, iter_process_history(trace, candidacy)), None)
+    timeout = find_campaign_timeout(trace, candidacy)
     if timeout is None:
         return Cause()
     if timeout.step < term.elected.step:
@@ -86,8 +87,10 @@ def _explain_overlapping_campaign(trace: RunTrace, term: LeaderTerm, timeout: Tu
     return cause.then(". The previous leader was lost because ", explain_lost_leader(trace, previous, timeout.step))
 
 
-def _starts_campaign(turn: Turn) -> bool:
-    return is_election_timeout(turn) or _is_forced_timeout(turn)
+def find_campaign_timeout(trace: RunTrace, turn: Turn) -> Turn | None:
+    """Return the timeout that led to a turn of a campaigning node, which may be that turn itself."""
+    history = iter_process_history(trace, turn)
+    return next((each for each in history if is_election_timeout(each) or _is_forced_timeout(each)), None)
 
 
 def _is_forced_timeout(turn: Turn) -> bool:
@@ -142,7 +145,7 @@ def _explain_silence(trace: RunTrace, term: LeaderTerm, timeout: Turn, nodes: Se
     interval_us = find_policy(trace, term.leader, timeout.step).raft.heartbeat_us
     shortest_us = find_policy(trace, timeout.node, timeout.step).raft.election_min_us  # unless its clock has a fault
     is_early = shortest_us <= silence_us <= interval_us + _LATE_HEARTBEAT_US
-    if setting.text and is_early and not _is_any_missing(trace, term, contacts, timeout):
+    if setting.text and is_early and end is None and not _is_any_missing(trace, term, contacts, timeout):
         findings = Findings()  # the next heartbeat was not even due
     cause = describe_silence(findings.causes, term.leader, format_duration(silence_us), setting)
     return cause.then(". ", describe_hasteners(findings.hasteners, f"{term.leader}'s heartbeats"))
@@ -233,10 +236,34 @@ def explain_step_down(trace: RunTrace, step_down: Turn, link_word: str = "when")
             return cause
         return cause.then(". That was because ", explain_lost_leader(trace, term, step_down.step - 1))
     if reason.code is RoleEvent.QUORUM_LOST:
-        return _explain_lost_quorum(trace, step_down, reason).within(f"{event} {link_word} ")
-    if reason.code is RoleEvent.STORAGE_STALLED:
-        return _explain_stalled_write(trace, step_down, reason).within(f"{event} {link_word} ")
-    return Cause(f"{event} ({describe_role_change(reason)})")
+        cause = _explain_lost_quorum(trace, step_down, reason)
+    elif reason.code is RoleEvent.STORAGE_STALLED:
+        cause = _explain_stalled_write(trace, step_down, reason)
+    else:
+        return Cause(f"{event} ({describe_role_change(reason)})")
+    if isinstance(elected, Turn):
+        promotion = _explain_untimely_election(trace, elected, cause.faults)
+        cause = cause.then(f". {step_down.node} had been elected during that fault, because ", promotion)
+    return cause.within(f"{event} {link_word} ")
+
+
+def _explain_untimely_election(trace: RunTrace, elected: Turn, faults: frozenset[int]) -> Cause:
+    """Say why a node was elected, if the faults that then deposed it struck its clock or disk as a follower."""
+    previous = find_newest_term(trace, elected.step - 1)
+    if previous is None or not faults:
+        return Cause()
+    periods = Conditions(trace, elected.at_us, elected.at_us, elected.step).faults
+    earlier = [
+        fault
+        for fault in periods
+        if isinstance(fault.command, model.Disk | model.Skew | model.Drift)
+        and elected.node in fault.nodes
+        and previous.leader not in fault.nodes
+    ]
+    if not faults <= {fault.id for fault in earlier}:
+        return Cause()
+    cause = explain_lost_leader(trace, previous, elected.step)
+    return cause if cause.faults else Cause()
 
 
 def _explain_lost_quorum(trace: RunTrace, step_down: Turn, reason: RoleReason) -> Cause:

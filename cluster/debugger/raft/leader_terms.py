@@ -6,7 +6,7 @@ from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.debugger.raft.configurations import current_configuration
 from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.events import ProcessChanged
-from cluster.telemetry.tracing.input_kinds import START
+from cluster.telemetry.tracing.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.tracing.turns import Turn
 
 
@@ -27,10 +27,12 @@ class LeaderTerm(NamedTuple):
     end: TermEnd | None
 
 
-def find_newest_term(trace: RunTrace, until_step: int) -> LeaderTerm | None:
+def find_newest_term(trace: RunTrace, until_step: int, term_max: int | None = None) -> LeaderTerm | None:
     """Return the highest term that had a leader up to `until_step`. Its `end` is None if it lasted until then."""
     turns = [turn for turn in list_elections(trace) if turn.step <= until_step]
     elections = [(trace.int_value(turn.node, "term", turn.step), turn) for turn in turns]
+    if term_max is not None:
+        elections = [(term, turn) for term, turn in elections if term <= term_max]
     if not elections:
         return None
     term, elected = max(elections, key=lambda election: (election[0], election[1].step))
@@ -73,7 +75,7 @@ def list_candidacies(trace: RunTrace, above_term: int, until_step: int) -> list[
         turn
         for turn in trace.changes_on_all_nodes("term")
         if turn.step <= until_step
-        and turn.writes
+        and turn.input_kind not in (START, TRACE_STARTED)
         and trace.int_value(turn.node, "term", turn.step) > above_term
         and trace.value(turn.node, "vote", turn.step) == turn.node
     ]

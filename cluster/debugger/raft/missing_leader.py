@@ -81,18 +81,21 @@ def explain_missing_leader(trace: RunTrace, term: LeaderTerm | None, outage: Out
         trace, voters, at_us - find_usual_timeout_us(trace), step, at_us, counts_disks=counts_disks
     ):
         return describe_no_majority(trace, voters, blockers).within(" because ")
-    cause = explain_campaign(trace, term, step, at_us, shows_progress=not outage.is_over)
     blockers = find_lost_majority(trace, voters, at_us, step, at_us, counts_disks=counts_disks)
-    no_majority = describe_no_majority(trace, voters, blockers)
-    # If the same faults also prevent any election, that says more than how the leader was lost.
-    return no_majority.within(" because ") if blockers and no_majority.faults == cause.faults else cause
+    if not blockers:
+        return explain_campaign(trace, term, step, at_us, shows_progress=not outage.is_over)
+    # What prevents any election says more than how the leader was lost.
+    cause = describe_no_majority(trace, voters, blockers).within(" because ")
+    loss = _explain_outage_start(trace, term, step, at_us)
+    return cause if loss.faults <= cause.faults else cause.then(". The outage began because ", loss)
 
 
 def explain_campaign(
     trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros, *, shows_progress: bool = False
 ) -> Cause:
     """Return the end of a sentence about elections that are under way, with what has held them up first."""
-    loss = explain_leader_change(trace, term, step, at_us)
+    explain_loss = _explain_outage_start if shows_progress else explain_leader_change
+    loss = explain_loss(trace, term, step, at_us)
     elections = _list_elections(trace, term, step, at_us)
     delay = Cause() if elections is None else elections.explain_delay(loss.faults)
     if delay.text and loss.faults and loss.faults <= delay.faults:
@@ -100,7 +103,7 @@ def explain_campaign(
     if delay.text:
         return delay.within(" because ").then(". The outage began because ", loss)
     progress = elections.describe_progress() if elections is not None and shows_progress else ""
-    cause = _give_as_cause(loss).then(". ", Cause(capitalize_unless_node(progress)))
+    cause = give_as_cause(loss).then(". ", Cause(capitalize_unless_node(progress)))
     return cause.then(". Some nodes wait longer because of ", _cite_long_timeouts(trace, term, step, at_us))
 
 
@@ -125,16 +128,17 @@ def explain_election(trace: RunTrace, won: Turn, rivals: str = "") -> Cause:
     elections = _list_elections(trace, term, won.step, won.at_us)
     delay = Cause() if elections is None else elections.explain_delay(loss.faults, is_won=True)
     if not delay.text:
-        cause = _give_as_cause(loss).within("", rivals)
+        cause = give_as_cause(loss).within("", rivals)
         setting = cite_settings(trace, list_hasty_nodes(trace, [won.node], won.step), TIMEOUT_SETTINGS, won.step)
         is_news = rivals and not setting.setting_steps <= loss.setting_steps
         return cause.then(f". {won.node} has a shorter timeout because of ", setting) if is_news else cause
     if loss.faults and loss.faults <= delay.faults:
         return delay.within(" after an outage in which ")
-    return _give_as_cause(loss).then(". Then ", delay)
+    return give_as_cause(loss).then(". Then ", delay)
 
 
-def _give_as_cause(cause: Cause) -> Cause:
+def give_as_cause(cause: Cause) -> Cause:
+    """Return the end of a sentence that gives a cause, or says that none is known."""
     return cause.within(" because ") if cause.text else Cause("; the trace does not show why")
 
 
@@ -147,6 +151,19 @@ def explain_leader_change(trace: RunTrace, term: LeaderTerm | None, step: int, a
         return Cause()
     if (cause := explain_lost_leader(trace, term, step)).text:
         return cause
+    return _describe_disabled_leader(trace, term, step, at_us)
+
+
+def _explain_outage_start(trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros) -> Cause:
+    """Say why the leader stopped working. If it still has its role, that need not be why its followers timed out."""
+    loss = explain_leader_change(trace, term, step, at_us)
+    if term is None or term.end is not None:
+        return loss
+    disabled = _describe_disabled_leader(trace, term, step, at_us)
+    return loss if disabled.faults <= loss.faults else disabled
+
+
+def _describe_disabled_leader(trace: RunTrace, term: LeaderTerm, step: int, at_us: Micros) -> Cause:
     blockers = [each.blocker for each in find_disabling_blockers(trace, term, step, at_us)]
     return describe_blockers(blockers, f"{term.leader}'s traffic with a majority")
 

@@ -22,6 +22,7 @@ from cluster.debugger.raft.missing_leader import find_disabling_blockers, find_o
 from cluster.debugger.raft.stalled_writes import find_stall_min_us, is_idle, list_write_commits
 from cluster.debugger.raft.summaries import build_node_status
 from cluster.debugger.traces.trace import RunTrace
+from cluster.telemetry.events import ENDED_WITH_LAB, FaultEnded, ProcessChanged
 from cluster.telemetry.tracing.input_kinds import TRACE_STARTED
 from cluster.telemetry.tracing.turns import Turn
 
@@ -30,6 +31,7 @@ _GAP_STALLS: Final = 3  # a past gap between two commits is worth an answer from
 
 def explain_lack(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> list[Claim]:
     """Explain an outage. If the cluster works now, but some zones cannot reach its leader, explain that instead."""
+    step, at_us = _exclude_shutdown(trace, step, at_us)
     answer = explain_outage(trace, lacks, step, at_us)
     term = find_newest_term(trace, step)
     if lacks is Lack.LEADER or term is None or not trace.places_at(step).zones:
@@ -39,6 +41,15 @@ def explain_lack(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> list
         return answer
     zones = find_cut_off_zones(trace, term.leader, step, at_us)
     return [ClientsCutOff(step, at_us, tuple(zones), term.leader)] if zones else answer
+
+
+def _exclude_shutdown(trace: RunTrace, step: int, at_us: Micros) -> tuple[int, Micros]:
+    """Go back to the moment before a live lab began to stop its nodes, which is no outage of the cluster."""
+    for record in trace.events:
+        event = record.event
+        if record.step <= step and isinstance(event, FaultEnded | ProcessChanged) and ENDED_WITH_LAB in event.reason:
+            return record.step - 1, event.at_us - 1
+    return step, at_us
 
 
 def explain_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> list[Claim]:

@@ -11,6 +11,7 @@ from cluster.core.raft.reasons import VoteRule
 from cluster.core.types import MS, NodeId, sorted_by_number
 from cluster.debugger.answers.hindrances import Conditions
 from cluster.debugger.blockers import describe_blockers, find_blockers
+from cluster.debugger.raft.contests import find_lost_contest
 from cluster.debugger.raft.summaries import is_election_timeout
 from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.traces.turn_queries import reports_of
@@ -38,10 +39,11 @@ def describe_rivals(trace: RunTrace, winner: NodeId, since_step: int, won_step: 
         if since_step < turn.step <= won_step and trace.value(turn.node, "role", turn.step) == "leader"
     }
     clauses = []
-    term, split = find_split_vote(turns, set(leaders))
-    if split:
-        clauses.append(f"{join_words(split)} split the vote in term {term}")
-    rivals = [timeout for node, timeout in timeouts.items() if node not in (*split, *leaders.values())]
+    explained = set(leaders.values())
+    if contest := find_lost_contest(trace, turns, set(leaders)):
+        clauses.append(contest.describe())
+        explained.update(contest.candidates)
+    rivals = [timeout for node, timeout in timeouts.items() if node not in explained]
     defeats = {rival.node: _explain_defeat(trace, rival, own, turns) for rival in rivals}
     clauses += [f"{rival} lost {defeat}" for rival, defeat in defeats.items() if defeat]
     return f". {'; '.join(clauses[:_CLAUSES_MAX])}" if clauses else ""
@@ -50,16 +52,6 @@ def describe_rivals(trace: RunTrace, winner: NodeId, since_step: int, won_step: 
 def _asks_for_votes(timeout: Turn) -> bool:
     is_candidacy = timeout.change("term") is not None  # its requests wait for the disk
     return is_candidacy or any(isinstance(sent.message, RequestVote) for sent in timeout.sent)
-
-
-def find_split_vote(turns: Sequence[Turn], won_terms: set[int]) -> tuple[int, Sequence[NodeId]]:
-    """Return the newest term without a leader in which candidates competed for a vote, and those candidates."""
-    candidates: dict[int, set[NodeId]] = {0: set()}
-    for vote in (vote for turn in turns for vote in reports_of(turn, VoteDecided)):
-        if vote.cause and vote.cause.code is VoteRule.ALREADY_VOTED and vote.cause.node and not vote.is_pre_vote:
-            candidates.setdefault(vote.term, set()).update((vote.candidate, vote.cause.node))
-    term = max(candidates.keys() - won_terms)
-    return term, sorted_by_number(candidates[term])
 
 
 def _explain_defeat(trace: RunTrace, timeout: Turn, winning_timeout: Turn, turns: Sequence[Turn]) -> str:

@@ -42,11 +42,13 @@ def explain_newest_rejection(trace: RunTrace, nodes: tuple[NodeId, ...], step: i
     return []
 
 
-def _explain_rejection(trace: RunTrace, turn: Turn, report: VoteDecided) -> list[Claim]:
+def build_rejection_claim(trace: RunTrace, turn: Turn, report: VoteDecided) -> VoteRejected:
     message = turn.trigger if trace.find_message(turn.trigger) is not None else 0
-    rejected = VoteRejected(
-        turn.step, turn.node, report.candidate, report.term, report.is_pre_vote, message, report.cause
-    )
+    return VoteRejected(turn.step, turn.node, report.candidate, report.term, report.is_pre_vote, message, report.cause)
+
+
+def _explain_rejection(trace: RunTrace, turn: Turn, report: VoteDecided) -> list[Claim]:
+    rejected = build_rejection_claim(trace, turn, report)
     field = None if report.cause is None else FIELD_BY_RULE.get(report.cause.code)
     changed = None if field is None else trace.change_before(turn, field)
     if changed is None:

@@ -35,6 +35,7 @@ def explain_newest_match(trace: RunTrace, pattern: Pattern, nodes: Sequence[Node
     The answer lists, in this order:
 
     - The causes of the match. For `why n1` while n1 is down, the end of its process replaces them.
+    - What has come of it by `step`.
     - If the pattern is only a node name (`why n1`), what affects that node at `step`, such as active faults.
     - Any missing parts of the trace that could hide a newer match.
     """
@@ -44,6 +45,8 @@ def explain_newest_match(trace: RunTrace, pattern: Pattern, nodes: Sequence[Node
     concerned = resolve_targets(trace, pattern.at_nodes, nodes, step) if pattern.at_nodes else list(nodes)
     answer = _find_causes_of_newest_match(trace, pattern, step)
     gaps = gap_claims(trace, concerned, answer[0].step, step) if answer else []  # a gap may hide a newer match
+    for explainer in trace.protocols.explainers if answer else ():
+        answer += explainer.list_outcome(trace, answer[0], step)
     if pattern.event == ROLE_OR_LEADER_CHANGE:
         node = pattern.at_nodes[0]
         if trace.process_state(node, step) == "down" and not trace.protocols.has_user_nodes:

@@ -54,6 +54,12 @@ def assert_answer(answer, sentence, faults):
             (1, 3),
         ),
         (
+            ["at 0.5 pause n1 7s", "at 1 crash n3"],
+            "1.25s",
+            "too few nodes were running: n1 was paused (fault #1), and n3 was down (fault #2).",
+            (1, 2),
+        ),
+        (
             ["at 1 disk n2,n3 hang"],
             "4s",
             "too few nodes could write to disk: the disks of n2 and n3 hung (fault #1).",
@@ -75,7 +81,7 @@ def assert_answer(answer, sentence, faults):
             (2, 3),
         ),
     ],
-    ids=["too early", "too few nodes", "hung disks", "late votes", "idle candidate"],
+    ids=["too early", "too few nodes", "just lost its majority", "hung disks", "late votes", "idle candidate"],
 )
 def test_missing_leader(script, until, cause, faults):
     debugger = debug(*script, until=until)
@@ -89,6 +95,11 @@ def test_split_vote_is_named_until_an_election_is_won():
     debugger.execute("to term 3")
     sentence = "There has been no leader for D because n1 and n2 split the vote in term 2. The outage began because …"
     assert_answer(debugger.execute("why no leader"), sentence, (1,))
+
+
+def test_outage_of_a_paused_leader_is_not_blamed_on_the_clocks_of_its_followers():
+    debugger = debug("at 1 pause n3 1s", "at 1.03 skew followers +400ms", until="1.25s")
+    assert_answer(debugger.execute("why no leader"), "… because n3 was paused (fault #1)…", (1,))
 
 
 def test_leader_that_cannot_commit():
