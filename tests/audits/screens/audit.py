@@ -18,7 +18,7 @@ from tests.audits.screens.patterns import compile_pattern, convert_values
 from tests.audits.screens.reading import read_screens
 from tests.audits.screens.rules import GENERAL, TABLES_BY_PANE
 from tests.audits.screens.sample import Sample
-from tests.audits.screens.truth import History
+from tests.audits.screens.truth import record_history
 
 DISAGREEMENT = "disagreement"
 _EXAMPLES = 2
@@ -79,6 +79,7 @@ def _generalize(text):
 
 def judge_sample(sample, texts, seed, findings):
     for source in texts:
+        sample.texts.append(source)
         statements, unjudged = _recognize(source.pane, source.text)
         findings.unjudged.update((source.screen, phrase) for phrase in unjudged)
         for claim, match in statements:
@@ -113,7 +114,7 @@ def audit(seeds, with_places=False):
     for seed in seeds:
         run = choose_run(seed, with_places)
         findings.scripts[seed] = (*run.branch.setup.zones.names, *run.branch.setup.script)
-        judge_history(seed, History(run), findings)
+        judge_history(seed, record_history(run), findings)
     return findings
 
 

@@ -4,7 +4,8 @@ Each function takes the `Sample` and the values in the statement. It returns Non
 screen, the observer and the peer default to the pair that the screen shows.
 """
 
-from itertools import pairwise
+from functools import lru_cache
+from itertools import pairwise, takewhile
 
 from cluster.core.types import MS, SECOND
 from tests.audits.screens.raft_claims import FAULT_KINDS
@@ -109,13 +110,13 @@ def _list_suspicions_us(sample, observer, peer):
     return [each.at_us for each in sample.verdicts if each[1:] == (observer, peer, True)]
 
 
-def _explain_suspicion(sample, observer, peer, at_us):
+@lru_cache(maxsize=1_000)
+def _explain_suspicion(history, observer, peer, at_us):
     """Return the outages that may be given as a suspicion's cause. "" is among them unless an outage is to blame.
 
     An outage is to blame if it lasts at the time of the suspicion, or if outages fill most of the silence.
     """
-    history = sample.history
-    start_us = sample.last_heartbeat_us(observer, peer, at_us - 1)
+    start_us = history.last_heartbeat_us(observer, peer, at_us - 1)
     causes = set().union(*(moment.outages(observer, peer) for moment in history.between(start_us, at_us)))
     stopped_us = history.measure_us(start_us, at_us, lambda moment: moment.outages(observer, peer))
     is_to_blame = history.at(at_us).outages(observer, peer) or 3 * stopped_us > 2 * (at_us - start_us)
@@ -127,7 +128,7 @@ def _explain_suspicion(sample, observer, peer, at_us):
 def was_suspected_for(sample, observer, peer, cause):
     """Judge the cause that is given for one of the pair's suspicions, when it began."""
     suspicions_us = _list_suspicions_us(sample, observer, peer)
-    return any(OUTAGES[cause] in _explain_suspicion(sample, observer, peer, at_us) for at_us in suspicions_us)
+    return any(OUTAGES[cause] in _explain_suspicion(sample.history, observer, peer, at_us) for at_us in suspicions_us)
 
 
 def is_peer_in_state(sample, cause, observer=None, peer=None):
@@ -140,7 +141,7 @@ def is_peer_in_state(sample, cause, observer=None, peer=None):
         return outages == {"paused"}
     if cause == "false alarm":
         suspicions_us = _list_suspicions_us(sample, observer, peer)
-        return not outages and "" in _explain_suspicion(sample, observer, peer, suspicions_us[-1])
+        return not outages and "" in _explain_suspicion(sample.history, observer, peer, suspicions_us[-1])
     return OUTAGES[cause] in outages if OUTAGES[cause] else not outages
 
 
@@ -169,7 +170,7 @@ def had_false_alarm(sample, peer, number=0):
     for began, ended in pairwise(verdicts):
         age_us = sample.at_us - ended.at_us
         is_that_old = number * SECOND - 10 * MS <= age_us <= (number + 1) * SECOND + 10 * MS
-        if began.is_suspected and is_that_old and "" in _explain_suspicion(sample, observer, peer, began.at_us):
+        if began.is_suspected and is_that_old and "" in _explain_suspicion(sample.history, observer, peer, began.at_us):
             return True
     return False
 
@@ -181,7 +182,7 @@ def has_named_fault_ended(sample, verb):
 
 def is_back(sample, peer):
     observer = sample.source.pair[0]
-    start_us = sample.last_heartbeat_us(observer, peer, sample.report_times_us(observer)[-1])
+    start_us = sample.history.last_heartbeat_us(observer, peer, sample.report_times_us(observer)[-1])
     had_outage = any(moment.outages(observer, peer) for moment in sample.history.between(start_us, sample.at_us))
     return had_outage and not sample.now.outages(observer, peer)
 
@@ -214,19 +215,13 @@ def was_suspected_in_pause(sample, peer, time):
     return False
 
 
-def is_pause_advice_sound(sample, peer):
-    """Tolerating a pause helps only if some observer that suspected the peer during it could reach the peer."""
-    suspicions = [each for each in sample.verdicts if each.peer == peer and each.is_suspected]
-    return any("paused" in _explain_suspicion(sample, each.observer, peer, each.at_us) for each in suspicions)
-
-
 # ---- silences
 
 
 def is_silent_for(sample, time, peer=None):
     observer, peer = _complete(sample, None, peer)
     times_us = sample.report_times_us(observer)
-    return any(time.matches(at_us - sample.last_heartbeat_us(observer, peer, at_us)) for at_us in times_us)
+    return any(time.matches(at_us - sample.history.last_heartbeat_us(observer, peer, at_us)) for at_us in times_us)
 
 
 def _find_silences(sample, time, peer):
@@ -235,7 +230,7 @@ def _find_silences(sample, time, peer):
     arrivals_us = [at_us for at_us in sample.history.heartbeats_us[observer, peer] if at_us <= sample.at_us]
     silences = [(start_us, end_us) for start_us, end_us in pairwise(arrivals_us) if time.matches(end_us - start_us)]
     for at_us in sample.report_times_us(observer):
-        start_us = sample.last_heartbeat_us(observer, peer, at_us)
+        start_us = sample.history.last_heartbeat_us(observer, peer, at_us)
         if time.matches(at_us - start_us):
             return [*silences, (start_us, at_us)]
     return silences
@@ -322,15 +317,6 @@ def would_timeout_be_wrong(sample):
     return not sample.now.outages(observer, peer) - {"paused"}
 
 
-def would_timeout_wait(sample, time):
-    """The timeout detector, like φ, follows the observer's clock and leaves out its pauses."""
-    observer, peer = sample.source.pair
-    if any(each.kind in ("pause", "crash", *_CLOCK_FAULTS) and observer in each.targets for each in sample.faults):
-        return None
-    at_us = sample.report_times_us(observer)[-1]
-    return at_us - sample.last_heartbeat_us(observer, peer, sample.at_us) <= time.us
-
-
 def ever_suspected(sample, observer=None, peer=None):
     return bool(_list_suspicions_us(sample, *_complete(sample, observer, peer)))
 
@@ -342,7 +328,7 @@ def gets_heartbeats(sample, observer, peer):
 def has_no_heartbeat_yet(sample, observer=None, peer=None):
     observer, peer = _complete(sample, observer, peer)
     oldest_us = sample.report_times_us(observer)[-1]
-    start_us = sample.last_heartbeat_us(observer, peer, oldest_us)
+    start_us = sample.history.last_heartbeat_us(observer, peer, oldest_us)
     return not start_us or any(
         moment.nodes[observer].process == "down" for moment in sample.history.between(start_us, sample.at_us)
     )
@@ -356,7 +342,7 @@ def was_observer_paused(sample, observer=None):
 def list_suspects_by_accuracy(sample, outages):
     """Return the peers that a running observer has suspected while one of `outages` held. "" means none."""
     found = set()
-    for moment in sample.history.between(0, sample.at_us):
+    for moment in takewhile(lambda each: each.at_us <= sample.at_us, sample.history.suspicion_moments):
         for observer in moment.running:
             for peer in moment.nodes[observer].suspects:
                 present = moment.outages(observer, peer)
@@ -365,7 +351,10 @@ def list_suspects_by_accuracy(sample, outages):
                 if (present or {""}) & outages:
                     found.add(peer)
     for verdict in sample.verdicts:  # a suspicion can begin just after its outage has ended
-        if verdict.is_suspected and _explain_suspicion(sample, verdict.observer, verdict.peer, verdict.at_us) & outages:
+        if (
+            verdict.is_suspected
+            and _explain_suspicion(sample.history, verdict.observer, verdict.peer, verdict.at_us) & outages
+        ):
             found.add(verdict.peer)
     return found
 
@@ -380,7 +369,11 @@ def were_suspected_in_pause(sample, peers):
 
 def were_suspected_falsely(sample, peers):
     suspicions = [each for each in sample.verdicts if each.is_suspected]
-    false = {each.peer for each in suspicions if "" in _explain_suspicion(sample, each.observer, each.peer, each.at_us)}
+    false = {
+        each.peer
+        for each in suspicions
+        if "" in _explain_suspicion(sample.history, each.observer, each.peer, each.at_us)
+    }
     return set(peers) <= false
 
 
@@ -388,10 +381,18 @@ def was_nobody_suspected(sample):
     return not sample.verdicts
 
 
+def _bound_alarms(sample, detector, outages):
+    """Return the least and the greatest number of a detector's suspicions that may have one of these causes."""
+    causes = []
+    for pair, silences in sample.history.silences.items():
+        times_us = [each.convictions[detector][0] for each in silences if detector in each.convictions]
+        causes += [_explain_suspicion(sample.history, *pair, at_us) for at_us in times_us if at_us <= sample.at_us]
+    return sum(each <= outages for each in causes), sum(bool(each & outages) for each in causes)
+
+
 def _count_alarms(sample, number, outages):
-    began = [each for each in sample.verdicts if each.is_suspected]
-    causes = [_explain_suspicion(sample, each.observer, each.peer, each.at_us) for each in began]
-    return sum(each <= outages for each in causes) <= number <= sum(bool(each & outages) for each in causes)
+    least, most = _bound_alarms(sample, "akka", outages)
+    return least <= number <= most
 
 
 def count_false_alarms(sample, number):
@@ -404,6 +405,11 @@ def count_pause_alarms(sample, number):
 
 def count_true_alarms(sample, number):
     return _count_alarms(sample, number, {"down", "unreachable"})
+
+
+def has_fewer_false_alarms(sample, detector="akka"):
+    other = "timeout" if detector == "akka" else "akka"
+    return _bound_alarms(sample, detector, {""})[0] < _bound_alarms(sample, other, {""})[1]
 
 
 # ---- the rumor. Its arrivals are reported at once.

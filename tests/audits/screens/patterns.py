@@ -5,28 +5,9 @@ argument of that name. `{_name}` matches the same, but is not passed on.
 """
 
 import re
-from typing import NamedTuple
 
-from cluster.core.types import MS, SECOND
+from tests.audits.screens.durations import DURATION, parse_duration
 from tests.audits.screens.gossip_claims import OUTAGES
-
-_UNITS_US = {"µs": 1, "ms": MS, "s": SECOND}
-
-
-class Duration(NamedTuple):
-    """A printed duration, which may be rounded either way in its last digit."""
-
-    us: float
-    last_digit_us: float
-
-    def matches(self, real_us):
-        # Heartbeat times are reported in whole milliseconds, at each end of a silence.
-        return abs(real_us - self.us) <= self.last_digit_us + 2 * MS
-
-
-def _parse_duration(text):
-    whole, fraction, unit = re.fullmatch(r"(\d+)\.?(\d*) ?(\w+)", text).groups()
-    return Duration(float(f"{whole}.{fraction}") * _UNITS_US[unit], _UNITS_US[unit] / 10 ** len(fraction))
 
 
 def _parse_nodes(text):
@@ -37,17 +18,30 @@ def _parse_nodes(text):
 _NODE = (r"n\d\b", str)
 _NODES = (r"n\d(?:(?:, |,| and | |–)n\d)*\b", _parse_nodes)
 _NUMBER = (r"\d+(?:,\d{3})*", lambda text: int(text.replace(",", "")))
+_VERB = r"crash|pause|isolated?|partition|latency|loss|throttle|dup|reorder|disk|skew|drift"
+# A fault's command, which may be shortened: its verb, and then nodes, zones and values.
+_COMMAND = (
+    rf"\b(?:{_VERB})\b(?:[ ,](?:n\d|us|eu|ap|az\d|all|rest|\d nodes|[|>]|ring|bridge|slow|hang|fail|for"
+    r"|[-+±]?\d+(?:\.\d+)?(?:m?s|%|kB/s)?)(?![\w/%…]| m?s\b|\.\d))*"
+)
+_LINK_EFFECT = rf"(?:(?:[\d.]+% )?(?:loss|dup|reorder)|(?:{DURATION} )?slow|throttled|cut)"
 _BLANKS = {
     **dict.fromkeys(("node", "observer", "peer", "sender"), _NODE),
     **dict.fromkeys(("nodes", "peers"), _NODES),
     **dict.fromkeys(("number", "found", "total", "term", "index", "last"), _NUMBER),
-    "time": (r"\d+(?:\.\d+)? ?(?:µs|ms|s)\b", _parse_duration),
+    **dict.fromkeys(("time", "longest", "before"), (DURATION, parse_duration)),
+    "command": (_COMMAND, str),
+    "detector": (r"akka|timeout", str),
+    "effects": (rf"{_LINK_EFFECT}(?:, {_LINK_EFFECT})*", str),
+    "way": (r"[↔→←]", str),
+    "sign": (r"[-+−]", str),
+    "value": (r"\d+(?:\.\d+)?", float),
     **dict.fromkeys(("zone", "other"), (r"\b(?:us|eu|ap|az\d)\b", str)),
     "zonestate": (r"down|paused|cut off|unavailable", str),
     "kind": (r"write|read", str),
     "setting": (r".+", str),
     "status": (r"QUORUM|NO QUORUM|NO LEADER|NO WRITES", str),
-    "verb": (r"crash|pause|isolated?|partition|latency|loss|throttle|dup|reorder|disk|skew|drift", str),
+    "verb": (_VERB, str),
     "state": (r"(?i:stale leader|stale|leader\??|follower|pre-cand(?:\.|idate)|candidate|paused|down|starting)", str),
     "cause": ("|".join(map(re.escape, sorted(OUTAGES, key=len, reverse=True))), str),
 }

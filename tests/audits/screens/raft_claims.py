@@ -136,10 +136,6 @@ def is_link_dead(sample, node, peer):
     return (node, peer) in sample.now.dead_links
 
 
-def has_cut_link(sample, node):
-    return any(node in link for link in sample.now.cut)
-
-
 # ---- leaders
 
 
@@ -313,15 +309,22 @@ def has_no_quorum(sample):
     return sample.now.largest_group(sample.now.running) < sample.now.majority
 
 
-def has_status(sample, status, found, total, nodes=None):
+def has_status(sample, status, found=None, total=None, nodes=None):
     """Judge the status of a side. Without `nodes`, some side must have it."""
-    now = sample.now
-    if total != len(now.nodes):
+    if found is None:  # a narrow side has no room for the count
+        counts = range(len(nodes) + 1)
+        return any(_has_side_status(sample, status, each, nodes) for each in counts)
+    if total != len(sample.now.nodes):
         return False
     if nodes is None:
         sides = [nodes for fact, nodes in sample.facts.items() if fact == ("side", status, found)]
         return bool(sides)  # the cluster picture's headings are read first, and judged
     sample.tell(("side", status, found), True)
+    return _has_side_status(sample, status, found, nodes)
+
+
+def _has_side_status(sample, status, found, nodes):
+    now = sample.now
     running = now.running & set(nodes)
     connected = now.largest_group(running)
     has_leader = now.leader in running
@@ -410,6 +413,14 @@ def is_held_by(sample, index, found, total):
     return certain <= found <= possible and total == len(lengths)
 
 
+def is_commit_held(sample, node, index, number):
+    """The leader counts the acknowledgements that it has received, so more nodes may have the entry."""
+    is_reported = index in {state.commit for state in sample.reported(node)}
+    moments = sample.history.between(sample.report_times_us(node)[-1], sample.at_us)
+    holders = {name for moment in moments for name, each in moment.nodes.items() if each.last_index >= index}
+    return is_reported and number <= len(holders)
+
+
 def are_writes_durable(sample, number):
     commit = max(node.commit for node in sample.now.nodes.values())
     return sum(node.last_index >= commit for node in sample.now.nodes.values()) >= number
@@ -417,3 +428,128 @@ def are_writes_durable(sample, number):
 
 def count_pending(sample, number):
     return number in {state.last_index - state.commit for state in sample.reported(sample.now.leader)}
+
+
+def has_write_rate(sample, node, number):
+    """The rate is a mean over about two seconds, which ended up to half a second and a report ago."""
+    rates = []
+    for end_us in range(sample.at_us, max(0, sample.at_us - 7 * REPORT_INTERVAL_US), -REPORT_INTERVAL_US // 2):
+        start_us = max(0, end_us - 2 * SECOND)
+        commits = [sample.history.highest_commit(at_us) for at_us in (start_us, end_us)]
+        rates.append((commits[1] - commits[0]) * SECOND / (end_us - start_us))
+    return 0.9 * min(rates) - 1 <= number <= 1.1 * max(rates) + 1
+
+
+def _has_entry(states, index, term):
+    return any(state.term_at(index) == term for state in states)
+
+
+def _find_committed_term(sample, index):
+    """Return the term of the entry that is committed at an index by now, or 0."""
+    moments = reversed(sample.history.between(0, sample.at_us))
+    return next((node.term_at(index) for each in moments for node in each.nodes.values() if node.commit >= index), 0)
+
+
+def will_be_overwritten(sample, index, nodes=None, last=None):
+    """Each node has an entry there, and another one is committed."""
+    committed = _find_committed_term(sample, index)
+
+    def has_other(state):
+        return state.term_at(index) not in (0, committed) and state.last_index >= (last or index)
+
+    holders = [sample.reported(node) for node in nodes or sample.source.pair[:1]]
+    is_held = [any(state.term_at(index) not in (0, committed) for state in states) for states in holders]
+    return committed > 0 and all(is_held) and any(has_other(state) for states in holders for state in states)
+
+
+def has_committed_entry(sample, node, index, term):
+    return _has_entry(sample.reported(node), index, term) and _find_committed_term(sample, index) == term
+
+
+def discarded(sample, nodes, index, term):
+    """Each node had another entry there, and now has that of the term."""
+    moments = sample.history.between(0, sample.at_us)
+    had_other = all(any(each.nodes[node].term_at(index) not in (0, term) for each in moments) for node in nodes)
+    return had_other and any(_has_entry(sample.reported(node), index, term) for node in nodes)
+
+
+def diverge_at(sample, index):
+    return len({state.term_at(index) for state in _list_log_states(sample)} - {0}) > 1
+
+
+def _list_leaderless_periods_us(sample):
+    """Return the length of each period in which the newest leader had stepped down or crashed, or none was elected."""
+    lengths_us = []
+    since_us = 0
+    newest_term = 0
+    for at_us, _, old, new in sample.history.role_changes:
+        if at_us > sample.at_us:
+            break
+        if new.role == "leader":
+            lengths_us += [] if since_us is None else [at_us - since_us]
+            since_us = None
+            newest_term = new.term
+        elif (old.role, old.term) == ("leader", newest_term):
+            since_us = at_us
+    return lengths_us if since_us is None else [*lengths_us, sample.at_us - since_us]
+
+
+def count_gaps(sample, number, time, longest):
+    lengths_us = _list_leaderless_periods_us(sample)
+    return len(lengths_us) == number and time.matches(sum(lengths_us)) and longest.matches(max(lengths_us))
+
+
+def had_gap(sample, time):
+    return any(map(time.matches, _list_leaderless_periods_us(sample)))
+
+
+# ---- the inspector, which shows the selected node
+
+
+def _list_own_states(sample):
+    return sample.reported(sample.source.pair[0])
+
+
+def is_process_in_state(sample, state, time=None):
+    node = sample.source.pair[0]
+    state = "up" if state == "running" else state
+    return has_been_stopped(sample, node, state, time) if time else are_in_state(sample, [node], state)
+
+
+def has_role(sample, state, term):
+    return (ROLES.get(state, state), term) in {(each.role, each.term) for each in _list_own_states(sample)}
+
+
+def voted_for(sample, node=None):
+    return node in {state.vote for state in _list_own_states(sample)}
+
+
+def voted_for_itself(sample):
+    return voted_for(sample, sample.source.pair[0])
+
+
+def has_applied(sample, number):
+    return number in {state.applied for state in _list_own_states(sample)}
+
+
+def count_uncommitted(sample, number):
+    return number in {state.last_index - state.commit for state in _list_own_states(sample)}
+
+
+def has_election_timer(sample, time):
+    return time.matches(max(0, sample.last_timers(sample.source.pair[0]).election_us))
+
+
+def is_stopped(sample):
+    return sample.source.pair[0] not in sample.now.running
+
+
+def is_disk_idle(sample):
+    return min(_list_write_waits_us(sample, sample.source.pair[0])) == 0
+
+
+def has_fsync_median(sample, time):
+    """The median of some recent writes is positive, and no longer than the longest so far."""
+    writes = [write for write in sample.history.writes[sample.source.pair[0]] if write.ended_us <= sample.at_us]
+    lengths_us = [write.ended_us - write.began_us for write in writes]
+    return bool(lengths_us) and 0 < time.us <= max(lengths_us)

@@ -7,7 +7,6 @@ start of the last 100 ms for which it ran without a break.
 `story_claims` also allows for the faults screen's slower redraw.
 """
 
-from bisect import bisect_right
 from collections import defaultdict
 from functools import cached_property
 
@@ -29,6 +28,7 @@ class Sample:
         self.active_faults = [fault for fault in self.faults if fault.ended_us > at_us]
         self.verdicts = [verdict for verdict in history.verdicts if verdict.at_us <= at_us]
         self.facts = defaultdict(dict)
+        self.texts = []  # those that have been read so far
         self.source = None  # the `Text` that is being judged
         self.match = None  # of the statement in it
         self._report_times_us = {}
@@ -63,6 +63,10 @@ class Sample:
             self._reported[node] = {moment.nodes[node] for moment in moments if moment.nodes[node].process != "down"}
         return self._reported[node]
 
+    def last_timers(self, node):
+        """Return the node's timers at its last report."""
+        return [timers for timers in self.history.timers[node] if timers.at_us <= self.at_us][-1]
+
     def opinions(self, observer, peer):
         """Return the possible answers of the observer's last report to whether it suspects the peer."""
         if self.has_just_started(observer):
@@ -73,11 +77,6 @@ class Sample:
         """Return whether the node's process may not have reported yet."""
         moments = self.history.between(self.report_times_us(node)[-1], self.at_us)
         return any(moment.nodes[node].process == "down" for moment in moments)
-
-    def last_heartbeat_us(self, observer, peer, at_us):
-        arrivals_us = self.history.heartbeats_us[observer, peer]
-        index = bisect_right(arrivals_us, at_us)
-        return arrivals_us[index - 1] if index else 0
 
     @cached_property
     def unchanged_until_us(self):

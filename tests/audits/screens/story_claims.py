@@ -4,6 +4,8 @@ Each function takes the `Sample` and the values in the statement. It returns Non
 """
 
 import re
+from bisect import bisect_right
+from functools import partial
 from itertools import pairwise
 
 from cluster.core.types import MS, SECOND
@@ -14,6 +16,7 @@ from tests.audits.screens.sample import REPORT_INTERVAL_US
 # The faults screen is redrawn with each measurement of the clients: twice a second, at the next report.
 _REDRAW_US = SECOND // 2 + REPORT_INTERVAL_US
 _AFTERMATH_US = 3 * SECOND  # for this long after its end, a fault shares the blame for an outage
+_MEASURING_US = 1_500 * MS  # clients can take this long to report harm
 _HEADING = re.compile(r"^00:(\d\d) ", re.MULTILINE)
 _PAIRS = re.compile(r"φ ((?:n\d ?)+) suspects? ((?:n\d ?)+)")
 
@@ -42,11 +45,9 @@ def ended_in_second(sample, number):
     return any(fault.ended_us // SECOND == number for fault in sample.faults if fault.ended_us <= sample.at_us)
 
 
-def was_elected(sample, time, node, term):
-    changes = sample.history.role_changes
-    return _follows_action(
-        sample, time, [at for at, name, _, new in changes if (name, new.role, new.term) == (node, "leader", term)]
-    )
+def was_elected(sample, time, node, term=None):
+    elections = [each for each in sample.history.role_changes if (each[1], each[3].role) == (node, "leader")]
+    return _follows_action(sample, time, [at_us for at_us, _, _, new in elections if term in (None, new.term)])
 
 
 def stepped_down(sample, time, node):
@@ -160,14 +161,7 @@ def lasted(sample, number, time):
 
 
 def _list_commit_times_us(sample):
-    times_us = []
-    highest = 0
-    for moment in sample.history.between(0, sample.at_us):
-        commit = max(node.commit for node in moment.nodes.values())
-        if commit > highest:
-            highest = commit
-            times_us.append(moment.at_us)
-    return times_us
+    return [at_us for at_us in sample.history.commit_times_us if at_us <= sample.at_us]
 
 
 def _list_commit_gaps_us(sample):
@@ -185,3 +179,96 @@ def had_outage(sample, time):
 def had_no_outage(sample):
     """The screen admits that it can miss a short outage. Two seconds are not short."""
     return max(_list_commit_gaps_us(sample)) < 2 * SECOND
+
+
+def _list_aftermath_changes(sample, number, changes):
+    """Return those of the (time, ...) records that fall into a fault or its aftermath."""
+    fault = sample.history.faults[number]
+    return [each for each in changes if fault.began_us <= each[0] <= min(sample.at_us, fault.ended_us + _AFTERMATH_US)]
+
+
+def was_followed_by_election(sample, number):
+    changes = _list_aftermath_changes(sample, number, sample.history.role_changes)
+    return any(new.role == "leader" for _, _, _, new in changes)
+
+
+def was_followed_by_suspicion(sample, number):
+    return any(each.is_suspected for each in _list_aftermath_changes(sample, number, sample.verdicts))
+
+
+def _measure_longest_gap_us(sample, start_us, end_us):
+    commits_us = [at_us for at_us in _list_commit_times_us(sample) if start_us < at_us < end_us]
+    return max(after - before for before, after in pairwise([start_us, *commits_us, end_us]))
+
+
+def caused_no_outage(sample, number):
+    """As for the whole run, two seconds without a commit are too long to miss."""
+    fault = sample.history.faults[number]
+    return _measure_longest_gap_us(sample, fault.began_us, min(fault.ended_us, sample.at_us)) < 2 * SECOND
+
+
+def is_being_measured(sample, number):
+    """The fault is too new for its harm to be known. Or else the clients have had to wait, which is not judged."""
+    return sample.at_us - sample.history.faults[number].began_us <= _MEASURING_US + _REDRAW_US or None
+
+
+def has_measured_no_fault(sample):
+    """No fault has lasted for two measurements with commits throughout."""
+    for fault in sample.faults:
+        start_us = max(fault.began_us, sample.history.clients_began_us or 0)
+        end_us = min(fault.ended_us, sample.at_us)
+        if end_us - start_us > 2 * _REDRAW_US and _measure_longest_gap_us(sample, start_us, end_us) < SECOND // 4:
+            return False
+    return True
+
+
+def has_peak_rate(sample, number):
+    """The peak is no higher than the best half second, and no lower than the mean since the first fault."""
+    history = sample.history
+    times_us = _list_commit_times_us(sample)
+    count_until = history.highest_commit
+    if history.clients_began_us is not None:
+        times_us = sorted(each.at_us for zone in history.successes.values() for each in zone)
+        count_until = partial(bisect_right, times_us)
+    # Commits are learned from reports, so half a second can be credited with those of one more report interval.
+    most = max(count_until(at_us + _REDRAW_US) - count_until(at_us - 1) for at_us in times_us if at_us <= sample.at_us)
+    start_us = sample.faults[0].began_us if sample.faults else sample.at_us
+    end_us = sample.at_us - _REDRAW_US
+    least = 0
+    if end_us - start_us > SECOND:
+        least = (count_until(end_us) - count_until(start_us + _REDRAW_US)) * SECOND / (sample.at_us - start_us)
+    return least <= number <= 2 * most
+
+
+def count_cleared(sample, number, time=None):
+    """At least so many suspicions have ended since the action, and one of them at this time."""
+    since_us = min(_list_action_times_us(sample), default=0) if time else 0
+    cleared_us = [each.at_us for each in sample.verdicts if not each.is_suspected and each.at_us >= since_us]
+    return number <= len(cleared_us) and (time is None or _follows_action(sample, time, cleared_us))
+
+
+def count_unexplained(sample, number, time):
+    """At least so many suspicions have begun since this time after a fault's start, and one of them just then."""
+    began_us = [each.at_us for each in sample.verdicts if each.is_suspected]
+    firsts_us = [at_us for at_us in began_us for fault in sample.faults if time.matches(at_us - fault.began_us)]
+    return bool(firsts_us) and number <= sum(at_us >= min(firsts_us) for at_us in began_us)
+
+
+# ---- effects that no action explains, which have a line and a clock time of their own
+
+
+def was_elected_in_second(sample, number, node, term):
+    changes = [each for each in sample.history.role_changes if each[0] // SECOND == number]
+    return any((name, new.role, new.term) == (node, "leader", term) for _, name, _, new in changes)
+
+
+def stepped_down_in_second(sample, number, node):
+    changes = [each for each in sample.history.role_changes if each[0] // SECOND == number]
+    return any((name, old.role) == (node, "leader") for _, name, old, _ in changes)
+
+
+def changed_opinions_in_second(sample, number, nodes, verb, peers):
+    verdicts = [each for each in sample.verdicts if each.is_suspected == (verb == "suspect")]
+    verdicts = [each for each in verdicts if each.observer in nodes and each.peer in peers]
+    pairs = {(each.observer, each.peer) for each in verdicts}
+    return len(pairs) == len(nodes) * len(peers) and any(each.at_us // SECOND == number for each in verdicts)

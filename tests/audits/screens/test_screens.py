@@ -10,7 +10,7 @@ from cluster.faults.plan import FaultPlan
 from cluster.telemetry.view import FaultView
 from tests.audits.screens.audit import DISAGREEMENT, Findings, audit, choose_run, format_report, judge_history
 from tests.audits.screens.reading import PANES, read_screens
-from tests.audits.screens.truth import History
+from tests.audits.screens.truth import record_history
 
 pytestmark = pytest.mark.exhaustive
 
@@ -81,7 +81,7 @@ PLANTED_WITH_PLACES = {
 
 @pytest.fixture(scope="module")
 def histories_with_places():
-    return {seed: History(choose_run(seed, with_places=True)) for seed in QUICK_SEEDS_WITH_PLACES}
+    return {seed: record_history(choose_run(seed, with_places=True)) for seed in QUICK_SEEDS_WITH_PLACES}
 
 
 @pytest.fixture(scope="module")
@@ -90,7 +90,7 @@ def findings():
     found = defaultdict(Findings)
     for seed in QUICK_SEEDS:
         run = choose_run(seed)
-        history = History(run)
+        history = record_history(run)
         found["real"].scripts[seed] = run.branch.setup.script
         judge_history(seed, history, found["real"])
         for name, (read, _, _) in PLANTED.items():

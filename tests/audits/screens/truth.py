@@ -6,11 +6,12 @@ Nothing here reads the view or the code that builds it.
 import random
 from bisect import bisect_right
 from collections import defaultdict
-from dataclasses import dataclass
-from functools import cached_property
-from itertools import pairwise, takewhile
+from dataclasses import dataclass, field
+from functools import cached_property, lru_cache
+from itertools import accumulate, groupby, pairwise, takewhile
 from typing import NamedTuple
 
+from cluster.commands import parse
 from cluster.commands.places import Places
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.detect.phi import DETECTORS
@@ -18,10 +19,11 @@ from cluster.core.gossip.ready import RumourReceived
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import MS
 from cluster.sim.branches.lab_reporter import LabReporter
+from cluster.sim.faults.commands import execute_command
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.workload.clients import find_client_number
-from cluster.telemetry.events import FaultBegan, FaultEnded, SupervisorTick
+from cluster.telemetry.events import FaultBegan, FaultEnded, NodeState, SupervisorTick
 from cluster.telemetry.fold import fold
 from cluster.telemetry.history.history_line import NOT_SWAPPED
 from cluster.telemetry.tracing.field_changes import read_fields
@@ -36,7 +38,8 @@ EVEN_SAMPLES = 12
 # Screens are most often wrong just after a fault has begun or ended, so each change gets one more sample this soon.
 AFTER_CHANGE_US = 400 * MS
 COUNT_INTERVAL_US = 500 * MS  # between two counts of the clients' operations, as in a live lab
-_WATCHED_FIELDS = {"role", "term", "leader", "commit", "last_index", "durable_index"}
+_WATCHED_FIELDS = {"role", "term", "leader", "commit", "last_index", "durable_index", "vote", "applied"}
+_TERM_RUNS_MAX = 100  # more than any run has
 
 
 class Node(NamedTuple):
@@ -49,12 +52,44 @@ class Node(NamedTuple):
     leader: str | None = None
     suspects: frozenset = frozenset()
     has_rumor: bool = False
+    vote: str | None = None
+    applied: int = 0
+    term_runs: tuple = ()  # the first index of each term in the log, and that term
+
+    def term_at(self, index):
+        """Return the term of an entry, or 0 if the log is shorter."""
+        terms = [term for first, term in self.term_runs if first <= index <= self.last_index]
+        return terms[-1] if terms else 0
+
+
+class Timers(NamedTuple):
+    """What a node's timers show when it reports. `left_us` has the time to each limit, by (peer, detector)."""
+
+    at_us: int
+    election_us: int
+    left_us: dict
+
+
+@dataclass
+class Silence:
+    """The time between two heartbeats of a peer.
+
+    `counted_us` is its length as the observer counts it. `convictions` has the time and the counted silence at which
+    each detector suspected the peer, or would have.
+    """
+
+    began_us: int
+    own_start_us: int  # on the observer's clock, and later by its pauses
+    ended_us: int = NEVER_US
+    counted_us: int = 0
+    convictions: dict = field(default_factory=dict)
 
 
 @dataclass
 class Fault:
     number: int
     kind: str
+    text: str
     targets: tuple
     began_us: int
     until_us: int  # as planned; a crash ends a pause early
@@ -66,7 +101,8 @@ class Moment:
     """The cluster from `at_us` until the next moment.
 
     `cut` has the partitioned links, and `dead_links` also those that lose every message. `disks` has the faulty ones.
-    `delays_us` has the least time that distance and faults add on each link.
+    `delays_us` has the least time that distance and faults add on each link. `link_faults` and `node_faults` have
+    the conditions that the simulator applies.
     """
 
     at_us: int
@@ -77,6 +113,8 @@ class Moment:
     drifts: dict
     places: Places
     delays_us: dict
+    link_faults: dict
+    node_faults: dict
 
     @property
     def majority(self):
@@ -84,7 +122,7 @@ class Moment:
 
     @cached_property
     def running(self):
-        return {name for name, node in self.nodes.items() if node.process == "up"}
+        return frozenset(name for name, node in self.nodes.items() if node.process == "up")
 
     @cached_property
     def writable(self):
@@ -113,20 +151,25 @@ class Moment:
 
     def is_unreachable(self, observer, peer):
         """Return whether no path is left for heartbeats. Gossip needs both directions, and running relays."""
-        reached = {observer}
-        relays = [observer]
-        while relays:
-            relay = relays.pop()
-            for other in self.nodes.keys() - reached:
-                if not {(relay, other), (other, relay)} & self.dead_links:
-                    reached.add(other)
-                    relays += [other] if other in self.running else []
-        return peer not in reached
+        return peer not in _find_reached(observer, tuple(self.nodes), self.running, self.dead_links)
 
     def outages(self, observer, peer):
         """Return what stops the peer's heartbeats: any of "down", "paused" and "unreachable"."""
         found = {self.nodes[peer].process} - {"up"}
         return found | {"unreachable"} if self.dead_links and self.is_unreachable(observer, peer) else found
+
+
+@lru_cache(maxsize=1_000)
+def _find_reached(observer, nodes, running, dead_links):
+    reached = {observer}
+    relays = [observer]
+    while relays:
+        relay = relays.pop()
+        for other in set(nodes) - reached:
+            if not {(relay, other), (other, relay)} & dead_links:
+                reached.add(other)
+                relays += [other] if other in running else []
+    return reached
 
 
 @dataclass
@@ -158,24 +201,37 @@ class Receipt(NamedTuple):
 class History:
     """Everything that happened in a run, and in `views` the dashboard's view at each sampled time.
 
-    A run with zones gets the clients of a live lab, once it has a leader.
+    A run with zones gets the clients of a live lab, once it has a leader. `commands` has further commands, by time.
     """
 
-    def __init__(self, run):
+    def __init__(self, setup, end_us, sample_times_us=(), commands=()):
+        self.setup = setup
+        self.end_us = end_us
         self.moments = []
         self.faults = {}
         self.verdicts = []
         self.receipts = []  # of the rumor, the origin's first
         self.heartbeats_us = defaultdict(list)  # by (observer, peer)
         self.limits_us = defaultdict(list)  # by (observer, peer): each time, and the silence that φ allowed from then
+        self.silences = defaultdict(list)  # by (observer, peer)
+        self.timers = defaultdict(list)  # by node
         self.writes = defaultdict(list)  # to disk, by node
         self.successes = defaultdict(list)  # of those clients, by zone
         self.clients_began_us = None
         self.views = {}
         self._view = EMPTY
         self._has_changed = True
-        self._simulate(run)
+        self._world = None
+        self._reruns = {}
+        self._simulate(set(sample_times_us), dict(commands))
         self._times_us = [moment.at_us for moment in self.moments]
+
+    def rerun(self, command, at_us, end_us):
+        """Return the history of the same run with one more command. It has no views."""
+        key = (command, at_us, end_us)
+        if key not in self._reruns:
+            self._reruns[key] = History(self.setup, end_us, commands={at_us: command})
+        return self._reruns[key]
 
     def at(self, at_us):
         return self.moments[max(0, bisect_right(self._times_us, at_us) - 1)]
@@ -184,6 +240,25 @@ class History:
         """Return the moments that were current at some time in the period."""
         first = max(0, bisect_right(self._times_us, start_us) - 1)
         return self.moments[first : bisect_right(self._times_us, end_us)]
+
+    def last_heartbeat_us(self, observer, peer, at_us):
+        arrivals_us = self.heartbeats_us[observer, peer]
+        index = bisect_right(arrivals_us, at_us)
+        return arrivals_us[index - 1] if index else 0
+
+    def highest_commit(self, at_us):
+        """Return the highest commit index that any node has had by then."""
+        return self._highest_commits[max(0, bisect_right(self._times_us, at_us) - 1)]
+
+    @cached_property
+    def _highest_commits(self):
+        return list(accumulate((max(node.commit for node in each.nodes.values()) for each in self.moments), max))
+
+    @cached_property
+    def commit_times_us(self):
+        """Each time at which the highest commit index rose."""
+        commits = pairwise([0, *self._highest_commits])
+        return [at_us for at_us, (before, after) in zip(self._times_us, commits, strict=True) if after > before]
 
     def measure_us(self, start_us, end_us, holds):
         """Return for how much of the period a condition on the moment held."""
@@ -201,6 +276,15 @@ class History:
         return [after.at_us for before, after in pairwise(self.moments) if before.places is not after.places]
 
     @cached_property
+    def suspicion_moments(self):
+        """The moments at which a suspicion, a process or a blocked link changed."""
+
+        def summarize(moment):
+            return moment.dead_links, [(node.process, node.suspects) for node in moment.nodes.values()]
+
+        return [next(alike) for _, alike in groupby(self.moments, summarize)]
+
+    @cached_property
     def role_changes(self):
         """Each change of a node's role or term, as (time, name, node before, node after)."""
         changes = []
@@ -211,21 +295,22 @@ class History:
                     changes.append((after.at_us, name, old, node))
         return changes
 
-    def _simulate(self, run):
-        setup = run.branch.setup
+    def _simulate(self, sample_times_us, commands):
+        setup = self.setup
         counter = OperationCounter()
-        stepped = SteppedRun(setup, counter.listen, TurnRecorder(self._record, LabReporter(self._fold)))
-        world = stepped.world
+        reporter = LabReporter(self._fold) if sample_times_us else None
+        stepped = SteppedRun(setup, counter.listen, TurnRecorder(self._record, reporter))
+        world = self._world = stepped.world
         self.policy = world.policy
-        self.end_us = run.end_us
-        sample_times_us = {*_choose_sample_times(run), run.end_us}
-        count_times_us = range(COUNT_INTERVAL_US, run.end_us + 1, COUNT_INTERVAL_US) if setup.zones else ()
-        for now_us in sorted({*sample_times_us, *count_times_us}):
+        count_times_us = range(COUNT_INTERVAL_US, self.end_us + 1, COUNT_INTERVAL_US) if setup.zones else ()
+        for now_us in sorted({*sample_times_us, *count_times_us, *commands, self.end_us}):
             while world.callback_queue[0][0] <= now_us:
                 if self._has_changed:
                     self._add_moment(world)
                 stepped.advance(1)
             self._add_moment(world)
+            if now_us in commands:
+                execute_command(world, parse(commands[now_us]))
             if now_us in count_times_us:
                 if self.clients_began_us is None and self.moments[-1].leader:
                     self.clients_began_us = now_us
@@ -235,6 +320,7 @@ class History:
                 self._fold(SupervisorTick(now_us, cpu_us=0))  # it moves the clock even if every node is down
                 self.views[now_us] = self._view
         self._record_successes(counter.lines, setup.zones)
+        self._world = None
 
     def _record_successes(self, lines, zones):
         invoked_us = {}
@@ -247,15 +333,16 @@ class History:
 
     def _fold(self, event):
         self._view = fold(self._view, event)
+        if isinstance(event, NodeState) and self._world:
+            self.timers[event.node].append(_read_timers(self._world, event.node))
 
     def _record(self, record):
         if isinstance(record, ExternalEvent):
             self._has_changed = True
             event = record.event
             if isinstance(event, FaultBegan):
-                self.faults.setdefault(
-                    event.id, Fault(event.id, event.kind, event.targets, event.at_us, event.until_us)
-                )
+                fault = Fault(event.id, event.kind, event.text, event.targets, event.at_us, event.until_us)
+                self.faults.setdefault(event.id, fault)
             elif isinstance(event, FaultEnded):
                 self.faults[event.id].ended_us = event.at_us
         elif isinstance(record, Turn):
@@ -279,6 +366,7 @@ class History:
             for each in report.subjects:
                 limit_us = each.silence_limits_us[DETECTORS.index(each.decider)]
                 self.limits_us[turn.node, each.subject].append((turn.at_us, limit_us))
+                self._record_silence(turn, report, each)
         elif isinstance(report, VerdictChanged):
             self.verdicts.append(Verdict(turn.at_us, turn.node, report.subject, report.convicted))
             self._has_changed = True
@@ -287,6 +375,19 @@ class History:
             self._has_changed = True
         elif isinstance(report, GossipUpdate) and report.endpoints:
             self._has_changed = True
+
+    def _record_silence(self, turn, update, subject):
+        silences = self.silences[turn.node, subject.subject]
+        own_start_us = update.now_us - subject.silence_us + subject.grace_us
+        if subject.subject in update.arrivals or turn.input_kind == START or not silences:
+            if silences and turn.input_kind != START:
+                silences[-1].ended_us = turn.at_us
+                silences[-1].counted_us = update.now_us - silences[-1].own_start_us
+            silences.append(Silence(turn.at_us, own_start_us))
+        silences[-1].own_start_us = own_start_us
+        for detector, is_convicted in zip(DETECTORS, subject.convicted, strict=True):
+            if is_convicted:
+                silences[-1].convictions.setdefault(detector, (turn.at_us, subject.silence_us))
 
     def _add_moment(self, world):
         self._has_changed = False
@@ -301,6 +402,8 @@ class History:
             drifts={fault.node: fault.drift for fault in plan.nodes if fault.drift != 1},
             places=world.places,
             delays_us=_read_delays_us(world) if world.zones else {},
+            link_faults=faults,
+            node_faults={fault.node: fault for fault in plan.nodes},
         )
         self.moments.append(moment)
 
@@ -320,7 +423,24 @@ class History:
             leader=raft.leader,
             suspects=frozenset(peer for peer in world.hosts if not replica.detector.alive(peer)),
             has_rumor=bool(self.receipts) and "deploy" in replica.gossip.keys_of(self.receipts[0].node).values(),
+            vote=raft.vote,
+            applied=replica.store.applied,
+            term_runs=raft.state.log.runs(_TERM_RUNS_MAX),
         )
+
+
+def record_history(run):
+    return History(run.branch.setup, run.end_us, [*_choose_sample_times(run), run.end_us])
+
+
+def _read_timers(world, node):
+    host = world.hosts[node]
+    now_us = host.node_time_us()
+    left_us = {}
+    for each in host.replica.detector.inspect_all(now_us):
+        for detector, limit_us in zip(DETECTORS, each.silence_limits_us, strict=True):
+            left_us[each.subject, detector] = limit_us - each.silence_us + each.grace_us
+    return Timers(world.now, (host.replica.raft.state.election_due_us or 0) - now_us, left_us)
 
 
 def _read_delays_us(world):
