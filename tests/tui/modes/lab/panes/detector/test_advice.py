@@ -52,6 +52,50 @@ def test_advice_accounts_for_the_other_settings(tuning):
     check_advice(SimulatedLab(1, **tuning), 3)
 
 
+def advise_after(*steps):
+    lab = SimulatedLab(1)
+    for command, seconds in steps:
+        lab.run(command, seconds)
+    advice = advise(lab.view)
+    return advice and advice.change
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [("pause n4 1300ms", 3)],
+        [("isolate n5 for 5s", 4.5), ("pause n4 1300ms", 3)],
+        [("pause n4 1300ms", 0.6), ("isolate n5 for 1400ms", 3)],
+    ],
+    ids=["alone", "an observer's partition ends in it", "an observer's partition begins in it"],
+)
+def test_advice_counts_only_the_silences_that_the_pause_caused(steps):
+    assert advise_after(*steps) in ("acceptable-pause 1.5s", "acceptable-pause 1.6s")
+
+
+@pytest.mark.parametrize("fault", ["isolate n4 for 1s", "skew n5 +800ms"])
+def test_nothing_is_advised_if_another_fault_has_lengthened_the_silences(fault):
+    assert advise_after(("pause n4 1300ms", 0.6), (fault, 3)) is None
+
+
+def test_nothing_is_advised_until_the_silences_have_ended():
+    assert advise_after(("pause n4 1300ms", 1.2), ("latency all 200ms", 0.2)) is None
+
+
+def test_advice_allows_for_the_jitter_that_phi_has_learned():
+    lab = SimulatedLab(1, nodes=3)
+    lab.run("loss all 55% for 6s", 8)
+    assert lab.run("pause n2 1500ms", 3)
+    advice = advise(lab.view)
+    assert advice.change == "acceptable-pause 1.5s"  # at least 1.7s without the loss
+    lab.run(advice.command, 1)
+    assert lab.run("pause n2 1500ms", 3) == []
+
+
+def recovery(at_ms, silence_ms):
+    return e.SuspicionChanged("n1", at(at_ms), "n2", False, 0, "akka", silence_ms * MS)
+
+
 def dashboard_after_pause(pause_ms, later_ms, screen):
     """Return a dashboard that has watched n2 pause at 5 s, and has run for `later_ms` after the pause."""
     resumed_ms = 5000 + pause_ms
@@ -59,7 +103,7 @@ def dashboard_after_pause(pause_ms, later_ms, screen):
     changes = {
         5000: [process(5000, "n2", "paused")],
         5500: [conviction(5406)],
-        resumed_ms: [process(resumed_ms, "n2", "up")],
+        resumed_ms: [process(resumed_ms, "n2", "up"), recovery(resumed_ms, pause_ms)],
     }
     for ms in range(100, resumed_ms + later_ms + 1, 100):
         is_silent = 5000 < ms < resumed_ms
