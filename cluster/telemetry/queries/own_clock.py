@@ -39,6 +39,19 @@ def find_true_start_us(view: ClusterView, node: NodeId, end_us: Micros, measured
     return end_us - measured_us
 
 
+def measure_on_own_clock_us(view: ClusterView, node: NodeId, start_us: Micros, end_us: Micros) -> Micros:
+    """Return the time that passed on the node's clock between two lab times."""
+    measured_us = 0
+    for change in reversed(view.clock_changes):
+        if change.node != node or change.lab_us > end_us:
+            continue
+        if change.lab_us <= start_us:
+            return measured_us + round((end_us - start_us) * change.drift)
+        measured_us += round((end_us - change.lab_us) * change.drift) + change.jump_us
+        end_us = change.lab_us
+    return measured_us + end_us - start_us
+
+
 def is_misread(view: ClusterView, node: NodeId, end_us: Micros, measured_us: Micros) -> bool:
     """Return whether a clock fault has distorted a duration that the node measured until the lab time `end_us`."""
     true_us = end_us - find_true_start_us(view, node, end_us, measured_us)

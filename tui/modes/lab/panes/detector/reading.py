@@ -159,7 +159,7 @@ def _find_hidden_suspicion(
     earlier = [each for each in history.samples if each.lab_us < lab_us(view, ended.at_us)]
     if earlier and earlier[-1].silence_us == NO_HEARTBEAT:
         return None  # the observer had restarted, so it counted from the end of its grace period, and not a silence
-    suspected = {sample.tuning.detector: began.silence_us} | _list_reached_limits(sample, ended.silence_us)
+    suspected = _list_reached_limits(sample, ended.silence_us) | {sample.tuning.detector: began.silence_us}
     return Reading(present.pair, sample, ended.silence_us, suspected, _list_causes(began), lab_us(view, ended.at_us))
 
 
@@ -181,11 +181,15 @@ def read_silence(view: ClusterView, pair: NodePair, silence: Silence) -> Reading
     causes = find_truth_during(view, *pair, start_us, silence.end_us).causes
     verdict = _find_suspicion(view, pair, start_us, silence.end_us)
     is_delayed = False
-    if verdict is not None and sample.tuning.detector in suspected_after_us:
+    # The sampled length is rounded, and can end just short of the limit.
+    is_near_limit = silence.length_us >= sample.limit_us() - LIMIT_ERROR_MAX_US
+    if verdict is not None and (sample.tuning.detector in suspected_after_us or is_near_limit):
         causes = causes or _list_causes(verdict)
-        # Within a gossip round, the difference is only a late timer. Beyond that, it is worth showing.
-        if abs(verdict.silence_us - sample.limit_us()) > sample.tuning.interval_us:
-            suspected_after_us[sample.tuning.detector] = verdict.silence_us
+        lateness_us = abs(verdict.silence_us - sample.limit_us())
+        is_on_time = lateness_us <= LIMIT_ERROR_MAX_US  # the picture then shows one figure, not two
+        suspected_after_us[sample.tuning.detector] = sample.limit_us() if is_on_time else verdict.silence_us
+        # Within a gossip round, the difference may be only a late timer.
+        if lateness_us > sample.tuning.interval_us:
             is_delayed = _is_delayed_by_pause(view, pair, sample, verdict)
     return Reading(
         pair,
@@ -217,7 +221,10 @@ def _find_suspicion(view: ClusterView, pair: NodePair, start_us: Micros, end_us:
     for verdict in reversed(view.verdicts):
         if not verdict.is_suspected or (verdict.observer, verdict.subject) != pair:
             continue
-        if start_us < lab_us(view, verdict.at_us) - CONVICTION_DELAY_MAX_US <= end_us:
+        at_us = lab_us(view, verdict.at_us)
+        # If the observer's clock jumps, it suspects a peer just after a heartbeat.
+        true_silence_us = at_us - find_true_start_us(view, pair.observer, at_us, verdict.silence_us)
+        if start_us < at_us - min(CONVICTION_DELAY_MAX_US, true_silence_us // 2) <= end_us:
             return verdict
     return None
 

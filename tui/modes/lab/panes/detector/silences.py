@@ -16,9 +16,9 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from cluster.core.detect.phi import DETECTORS
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.queries.outages import Outage, peer_outages, process_outages
-from cluster.telemetry.queries.own_clock import find_true_start_us
+from cluster.telemetry.queries.own_clock import find_true_start_us, measure_on_own_clock_us
 from cluster.telemetry.reducers.freeze import lab_us
 from cluster.telemetry.reducers.heartbeat_reports import ARRIVALS_MAX, NO_HEARTBEAT, PeerSample, peer_samples
 from cluster.telemetry.view import SUSPICIONS_MAX, ClusterView
@@ -108,7 +108,8 @@ def build_history(view: ClusterView, pair: NodePair, since_us: Micros | None = N
     if since_us is not None:
         samples = [sample for sample in samples if sample.lab_us >= since_us - SAMPLE_GAP_MAX_US] or samples[-1:]
     observer_outages = _to_lab_time(view, process_outages(view, pair.observer))
-    silences = _clear_spurious_convictions(view, pair, list(_split_into_silences(samples, observer_outages)))
+    silences = list(_split_into_silences(view, pair.observer, samples, observer_outages))
+    silences = _clear_spurious_convictions(view, pair, silences)
     return PairHistory(samples, silences, _to_lab_time(view, peer_outages(view, *pair)), observer_outages)
 
 
@@ -180,7 +181,9 @@ def _to_lab_time(view: ClusterView, outages: Sequence[Outage]) -> list[Outage]:
     ]
 
 
-def _split_into_silences(samples: Sequence[PeerSample], observer_outages: Sequence[Outage]) -> Iterator[Silence]:
+def _split_into_silences(
+    view: ClusterView, observer: NodeId, samples: Sequence[PeerSample], observer_outages: Sequence[Outage]
+) -> Iterator[Silence]:
     """Yield each silence. A new one begins at each heartbeat and each restart of the observer."""
     segments: list[SilenceSegment] = []
     previous: PeerSample | None = None
@@ -189,14 +192,12 @@ def _split_into_silences(samples: Sequence[PeerSample], observer_outages: Sequen
         is_continuous = previous is not None and _is_continuous(previous, sample, observer_outages)
         unsampled_us = 0
         if previous is not None and is_same_process and sample.arrivals_us:
-            end_us = max(previous.lab_us, sample.arrivals_us[0])
-            if is_continuous:
-                since_us = previous.lab_us - previous.silence_us
-                segments.append(
-                    SilenceSegment(previous.lab_us, end_us, since_us, previous, False, previous.uncounted_us)
-                )
-            elif find_overlapping_outage(observer_outages, previous.lab_us, sample.lab_us):
-                unsampled_us = end_us - previous.lab_us
+            pause = _find_first_outage(observer_outages, previous, sample)
+            if _lists_every_heartbeat(previous, sample, pause):
+                last, unsampled_us = _build_last_segment(view, observer, previous, sample, pause)
+                segments.append(last)
+            elif pause:
+                unsampled_us = max(0, sample.arrivals_us[0] - previous.lab_us)
         if segments and (sample.arrivals_us or not is_same_process):
             yield _build_silence(segments, unsampled_us)
             segments = []
@@ -214,18 +215,46 @@ def _split_into_silences(samples: Sequence[PeerSample], observer_outages: Sequen
         yield _build_silence(segments)
 
 
+def _build_last_segment(
+    view: ClusterView, observer: NodeId, previous: PeerSample, sample: PeerSample, pause: Outage | None
+) -> tuple[SilenceSegment, Micros]:
+    """Return the segment from `previous` to the next heartbeat or the observer's `pause`, and the time that remains.
+
+    A sample gives a heartbeat's age on the observer's clock, which a fault may have sped up or set forward.
+    """
+    age_us = sample.lab_us - sample.arrivals_us[0]
+    arrival_us = end_us = max(previous.lab_us, find_true_start_us(view, observer, sample.lab_us, age_us))
+    elapsed_us = measure_on_own_clock_us(view, observer, previous.lab_us, sample.lab_us) - age_us
+    if pause is not None and pause.began_us < arrival_us:
+        end_us = max(previous.lab_us, pause.began_us)
+        elapsed_us = measure_on_own_clock_us(view, observer, previous.lab_us, end_us)
+    since_us = end_us - previous.silence_us - max(0, elapsed_us)
+    segment = SilenceSegment(previous.lab_us, end_us, since_us, previous, False, previous.uncounted_us)
+    return segment, arrival_us - end_us
+
+
 def _build_silence(segments: Sequence[SilenceSegment], unsampled_us: Micros = 0) -> Silence:
     return Silence(tuple(segments), _find_convictions(segments), unsampled_us)
 
 
 def _is_continuous(previous: PeerSample, sample: PeerSample, observer_outages: Sequence[Outage]) -> bool:
     """Return whether the observer ran throughout the time between two samples, and reported every heartbeat in it."""
+    has_run = _find_first_outage(observer_outages, previous, sample) is None
+    return has_run and _lists_every_heartbeat(previous, sample, None)
+
+
+def _find_first_outage(outages: Sequence[Outage], previous: PeerSample, sample: PeerSample) -> Outage | None:
+    return find_overlapping_outage(outages[::-1], previous.lab_us, sample.lab_us)
+
+
+def _lists_every_heartbeat(previous: PeerSample, sample: PeerSample, pause: Outage | None) -> bool:
+    """Return whether no report is missing between two samples. The observer sends none during its `pause`."""
+    paused_us = (pause.ended_us or sample.lab_us) - pause.began_us if pause else 0
     return (
         previous.epoch == sample.epoch
         and previous.silence_us != NO_HEARTBEAT
-        and sample.lab_us - previous.lab_us <= SAMPLE_GAP_MAX_US
+        and sample.lab_us - previous.lab_us - paused_us <= SAMPLE_GAP_MAX_US
         and len(sample.arrivals_us) < ARRIVALS_MAX
-        and find_overlapping_outage(observer_outages, previous.lab_us, sample.lab_us) is None
     )
 
 
@@ -241,10 +270,13 @@ def _find_convictions(segments: Sequence[SilenceSegment]) -> dict[str, Convictio
             continue  # the observer suspends all convictions for a moment after its own pause
         # The first segment may be all that is left of a silence that began before the history.
         earliest_us = segment.start_us - segment.silent_since_us if index else 0
+        counted_us = earliest_us
+        if index and (before := segments[index - 1]).end_us == segment.start_us:
+            counted_us = min(earliest_us, before.end_us - before.silent_since_us)  # less if the clock runs fast
         for detector, limit_us in limits_us.items():
             if limit_us <= silence_us and detector not in convictions:
-                after_us = max(limit_us, earliest_us)
-                convictions[detector] = Conviction(segment.silent_since_us + after_us, after_us)
+                at_us = segment.silent_since_us + max(limit_us, earliest_us)
+                convictions[detector] = Conviction(at_us, max(limit_us, counted_us))
         if segment.ends_at_sample and not sample.alive:  # a conviction outlasts a change to more lenient settings
             convictions.setdefault(active_detector, Conviction(segment.end_us, silence_us))
     return convictions

@@ -8,12 +8,14 @@ import pytest
 from cluster.core.detect.detector import FailureDetector
 from cluster.core.detect.events import ShadowConvicted
 from cluster.core.detect.phi import DETECTORS
-from cluster.core.types import MS
+from cluster.core.types import MS, SECOND
 from tests.marks import slow_except
 from tests.tui.builders import ui_state
 from tests.tui.row_text import line_with, lines
 from tests.tui.simulated_lab import SimulatedLab
 from tui.modes.lab.panes.detector import chart, description, learning, picture
+from tui.modes.lab.panes.detector.pair import NodePair
+from tui.modes.lab.panes.detector.reading import take_reading
 
 pytestmark = pytest.mark.exhaustive
 
@@ -280,3 +282,30 @@ def test_suspects_come_first_and_every_size_fits():
     assert "and 7 more, of which 2 SUSPECTED: n12 and n13" in read_screen(lab, N2_AT_N1)
     for height in range(5, 50):
         assert "usual gap +" in line_with(picture.rows(lab.view, AUTO, 51 + height, height), "limit")
+
+
+def test_silence_that_a_clock_jump_ends_is_shown_as_the_observer_counted_it():
+    lab = SimulatedLab(1, nodes=3)
+    (suspicion, *_) = lab.run("skew n1 +5s", 1)
+    reading = take_reading(lab.view, NodePair("n1", suspicion.subject))
+    recovery = [each for each in lab.view.verdicts if each.subject == suspicion.subject][-1]
+    assert reading.suspected_after_us["akka"] == suspicion.silence_us > 5 * SECOND
+    assert reading.silence_us == pytest.approx(recovery.silence_us, abs=2 * MS)
+
+
+def test_ended_silence_is_measured_on_a_fast_clock():
+    lab = SimulatedLab(1, nodes=3)
+    lab.run("drift n1 3", 1)
+    lab.run("isolate n2 for 2s", 3)
+    recovery = [each for each in lab.view.verdicts if (each.observer, each.subject) == ("n1", "n2")][-1]
+    assert take_reading(lab.view, NodePair("n1", "n2")).silence_us == pytest.approx(recovery.silence_us, abs=2 * MS)
+
+
+def test_suspicion_between_the_last_report_and_the_observers_pause_is_shown():
+    lab = SimulatedLab(1, nodes=3)
+    lab.run("pause n2 1s", 0)
+    while not any(each.observer == "n1" for each in lab.run("", 0.001)):
+        pass
+    assert lab.view.heartbeat_reports["n1"][-1].lab_us < lab.view.verdicts[-1].at_us
+    lab.run("pause n1 2s", 3)
+    assert "WHY n1 SUSPECTED n2" in read_screen(lab, N2_AT_N1)

@@ -68,7 +68,7 @@ def test_stricter_settings_do_not_convict_retroactively() -> None:
 def test_pause_of_the_observer_is_not_silence_of_the_peer() -> None:
     pause = [process(1010, "n1", "paused"), process(2200, "n1", "up")]
     history = build_history(view_of([report(1000, 50, [50]), *pause, report(2300, 20, [20])]), PAIR)
-    assert max(silence.length_us for silence in history.silences) == 50 * MS
+    assert max(silence.length_us for silence in history.silences) == 60 * MS  # until the pause began
 
 
 def test_restarted_observer_starts_a_new_silence() -> None:
