@@ -309,20 +309,25 @@ class CommitProgress(msgspec.Struct, frozen=True, array_like=True):
     """Detects stalled commits on the leader of `term`.
 
     `since_us` is the time since which writes have been pending without `commit` advancing, or 0 if none are pending.
+    `advanced_us` is the time of the latest report in which it had advanced, or 0.
     """
 
     term: int = 0
     commit: int = 0
     since_us: Micros = 0
+    advanced_us: Micros = 0
 
     def updated_from(self, leader: NodeState) -> CommitProgress:
         """Return the progress updated from a node's state. Non-leaders and stale leaders are ignored."""
         if leader.role != "leader" or leader.term < self.term:
             return self
+        advanced_us = 0
+        if leader.term == self.term:
+            advanced_us = leader.at_us if leader.commit > self.commit else self.advanced_us
         if leader.last_index <= leader.commit and not leader.proposals_waiting:
-            return CommitProgress(leader.term, leader.commit)
+            return CommitProgress(leader.term, leader.commit, 0, advanced_us)
         has_advanced = leader.commit > self.commit or not self.since_us
-        return CommitProgress(leader.term, leader.commit, leader.at_us if has_advanced else self.since_us)
+        return CommitProgress(leader.term, leader.commit, leader.at_us if has_advanced else self.since_us, advanced_us)
 
 
 class ClusterView(msgspec.Struct, frozen=True):

@@ -128,9 +128,17 @@ def has_quorum_contact(view: ClusterView, leader: NodeState) -> bool:
     limit_us = find_policy(view, leader.node).raft.election_max_us if view.lab else 0
     return (
         is_running(view.nodes[leader.node])
-        and leader.quorum_age_us <= limit_us
+        and (leader.quorum_age_us <= limit_us or _has_committed_within(view, leader, limit_us))
         and count_reachable_voters(view, leader.node).is_majority
     )
+
+
+def _has_committed_within(view: ClusterView, leader: NodeState, limit_us: Micros) -> bool:
+    """Under packet loss, one response can complete a majority whose other responses are much older."""
+    progress = view.commit_progress
+    if progress.term != leader.term or not progress.advanced_us:
+        return False
+    return lab_us(view, leader.at_us) - lab_us(view, progress.advanced_us) < limit_us
 
 
 def has_working_disk(view: ClusterView, node: NodeId) -> bool:

@@ -26,6 +26,17 @@ def test_the_present_leader_is_that_of_the_highest_term() -> None:
     assert not has_quorum_contact(view, stale)
 
 
+def test_leader_that_has_just_committed_has_quorum_contact() -> None:
+    view = sample.healthy()
+    before = current_leader(view)
+    assert before is not None
+    silent = replace(before, at_us=before.at_us + 100_000, quorum_age_us=10_000_000)
+    committing = replace(silent, commit=silent.commit + 1)
+    assert has_quorum_contact(fold(view, committing), committing)
+    later = replace(committing, at_us=committing.at_us + 10_000_000)
+    assert not has_quorum_contact(fold(fold(view, committing), later), later)
+
+
 def test_crashed_leader_is_dropped_and_paused_leader_is_kept() -> None:
     view = sample.healthy()
     frozen = fold(view, sample.e.ProcessChanged(view.now_us, "n3", "paused", 1, 1, "SIGSTOP"))
