@@ -222,8 +222,10 @@ def _describe_timer(view: ClusterView, node: NodeView, state: NodeState) -> Span
 def _describe_disk(view: ClusterView, state: NodeState) -> Span:
     cause = explain_disk_problem(view, state.node)
     busy = f"write pending for {duration(state.disk_busy_us)}" if state.disk_busy_us else "idle"
-    median = f"{state.fsync_us} µs" if state.fsync_us < 10_000 else duration(state.fsync_us)
-    return Span(f"{busy}, fsync {median} (median)" + (f" · {cause}" if cause else ""), "bad" if cause else "")
+    if state.fsync_us:  # a simulated node does not measure it, nor one that has not written yet
+        median = f"{state.fsync_us} µs" if state.fsync_us < 10_000 else duration(state.fsync_us)
+        busy += f", fsync {median} (median)"
+    return Span(f"{busy} · {cause}" if cause else busy, "bad" if cause else "")
 
 
 def _describe_clock(node: NodeView, state: NodeState) -> Span:
