@@ -1,6 +1,7 @@
 """Lays out the narration: the sentences below the panes that describe what is happening."""
 
 import re
+from collections.abc import Iterator, Sequence
 
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import wrap_to_rows
@@ -26,6 +27,15 @@ def fits_narration(text: str, ui: UiState, width: int, height: int) -> bool:
     return _fits(text, width, _lines_max(ui, height))
 
 
+def append_ending(text: str, endings: Sequence[str], ui: UiState, width: int, height: int) -> str:
+    """Append the first of `endings` that fits. If none does, drop the last sentences of `text` to make room."""
+    for prefix in _list_leading_sentences(text):
+        for ending in endings:
+            if fits_narration(f"{prefix} {ending}", ui, width, height):
+                return f"{prefix} {ending}"
+    return text
+
+
 def _lines_max(ui: UiState, height: int) -> int:
     return max(1, min(ROWS_MAX_PRESENTING if ui.presenting else ROWS_MAX, height))
 
@@ -35,11 +45,13 @@ def _fits(text: str, width: int, lines_max: int) -> bool:
 
 
 def _leading_sentences_that_fit(text: str, width: int, lines_max: int) -> str:
-    """Return the leading sentences (ended by `.` or `;`) that fit, or all of `text` if not even the first does."""
+    """Return the leading sentences that fit, or all of `text` if not even the first does."""
+    return next((prefix for prefix in _list_leading_sentences(text) if _fits(prefix, width, lines_max)), text)
+
+
+def _list_leading_sentences(text: str) -> Iterator[str]:
+    """Yield `text`, and then ever fewer of its sentences, which end with `.` or `;`."""
     statements = re.split(r"(?<=[.;]) ", text)
     for kept in range(len(statements), 0, -1):
         prefix = " ".join(statements[:kept])
-        prefix = f"{prefix[:-1]}." if prefix.endswith(";") else prefix
-        if _fits(prefix, width, lines_max):
-            return prefix
-    return text
+        yield f"{prefix[:-1]}." if prefix.endswith(";") else prefix

@@ -2,6 +2,8 @@
 
 The first matching rule in `RULES` provides the text. Rules describe the observed state of the cluster, and never assume
 that a command had its intended effect. They take the leader and the quorum from `cluster_status`, as the picture does.
+
+A rule describes one situation, so the faults that its entry in `MENTIONS` does not cover are named after its sentence.
 """
 
 from collections.abc import Callable, Container, Hashable, Sequence
@@ -36,17 +38,19 @@ from cluster.telemetry.reducers import overload
 from cluster.telemetry.reducers.freeze import lab_us
 from cluster.telemetry.run_story.wording import name_zones
 from cluster.telemetry.view import ClusterView, SuspicionCause
+from cluster.text.phrases import join_words, pluralize
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.key_commands import is_workload_stopped
 from tui.modes.lab.panes import hints
 from tui.modes.lab.panes.detector.advice import advise
 from tui.modes.lab.panes.hints import Hint, wrap_with_hints
+from tui.modes.lab.panes.other_faults import Mentioned, describe_other_faults, describe_stopped_nodes
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.modes.lab.panes.zone_sentences import describe_loss, describe_write
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states
 from tui.widgets.drawing.spans import count, duration, fit, join_names
-from tui.widgets.narration import wrap_narration
+from tui.widgets.narration import append_ending, wrap_narration
 
 # (text, style)
 # A rule describes one situation, and returns None if the cluster is not in it.
@@ -84,8 +88,12 @@ EFFECT_OF_TOLERANCE = (
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the sentence and its hints."""
-    return render_sentence(current_sentence(view), current_hints(view, ui), view, ui, width, height)
+    """Return the sentence, the faults that it leaves out, and its hints."""
+    rule, (text, style) = _first_matching_rule(view)
+    mentioned = MENTIONS[rule](view) if rule in MENTIONS else Mentioned()
+    if endings := describe_other_faults(view, mentioned):
+        text = append_ending(text, endings, ui, width, height)
+    return render_sentence(Span(text, style), current_hints(view, ui), view, ui, width, height)
 
 
 def render_sentence(
@@ -137,17 +145,19 @@ def situation_key(view: ClusterView) -> Hashable:
         return rule, _find_slowest_voter(view)[0], leader.node, leader.term
     if rule is _narrate_pause_advice and (advice := advise(view)):
         return rule, advice.pause, advice.change
+    if rule is _narrate_active_fault:
+        return rule, text, len(view.faults)
     return rule if rule in (narrate_overload, narrate_unstable_leadership) else (rule, text)
 
 
 def sentence_for_screen_reader(view: ClusterView, announced_fault_ids: Container[int]) -> str:
     """Return the sentence for screen readers, without naming the faults that were already announced."""
     rule, (text, _) = _first_matching_rule(view)
-    return (
-        _describe_newest_fault_effect(view)
-        if rule is _narrate_active_fault and max(view.faults) in announced_fault_ids
-        else text
-    )
+    if rule is not _narrate_active_fault:
+        return text
+    if max(view.faults) in announced_fault_ids:
+        text = _describe_newest_fault_effect(view)
+    return f"{text} {len(view.faults)} faults are active." if len(view.faults) > 1 else text
 
 
 @memoize_last
@@ -299,7 +309,7 @@ def _narrate_no_write_commits(view: ClusterView) -> Span | None:
 
 def _narrate_stale_leader(view: ClusterView) -> Span | None:
     """Report a leader that has not yet seen the newer term."""
-    stale = [node for node, state in display_states(view).items() if state == "stale"]
+    stale = _list_stale_leaders(view)
     if not stale:
         return None
     node = view.nodes[stale[0]]
@@ -334,8 +344,7 @@ def _narrate_zone_lost(view: ClusterView) -> Span | None:
     path = find_commit_path(view)
     if path is None or not (lost := list_lost_zones(view, path.leader)):
         return None
-    tolerance = _describe_spare_voters(view)
-    return Span(f"{describe_loss(view, path, lost)} {tolerance[0].upper()}{tolerance[1:]}.", "warn")
+    return Span(f"{describe_loss(view, path, lost)} {_describe_spare_voters(view).capitalize()}.", "warn")
 
 
 def _narrate_network_partitioned(view: ClusterView) -> Span | None:
@@ -347,14 +356,23 @@ def _narrate_network_partitioned(view: ClusterView) -> Span | None:
         return _describe_partial_partition(view, leader, len(blocked))
     reachable = count_reachable_voters(view, leader.node).found
     others = [node for node in voters_of(view) if view.nodes[node].side != view.nodes[leader.node].side]
-    tail = (
-        f"{join_names(others)} cannot elect a leader or commit." if others else "All voters are on the leader's side."
-    )
-    return Span(
-        f"Network partition. Leader {leader.node} (term {leader.term}) reaches {count(reachable, 'voter')} "
-        f"and can commit. {tail}",
-        "warn",
-    )
+    reach = f"Leader {leader.node} (term {leader.term}) reaches {count(reachable, 'voter')} and can commit."
+    if not others:
+        return Span(f"Network partition. {reach} All voters are on the leader's side.", "warn")
+    if stopped := _list_stopped_beside_leader(view):
+        cut_off = f"{join_names(others)} {pluralize(len(others), 'is', 'are')} cut off"
+        losses = join_words([cut_off, *describe_stopped_nodes(view, stopped)])
+        return Span(f"Network partition: {losses}. {reach} {_describe_spare_voters(view).capitalize()}.", "warn")
+    return Span(f"Network partition. {reach} {join_names(others)} cannot elect a leader or commit.", "warn")
+
+
+def _list_stopped_beside_leader(view: ClusterView) -> list[NodeId]:
+    """Return the paused and crashed voters on the leader's side, if a partition has put voters on another."""
+    side = view.nodes[_require_leader(view).node].side
+    beside = [voter for voter in voters_of(view) if view.nodes[voter].side == side]
+    if len(beside) == len(voters_of(view)):
+        return []
+    return [voter for voter in beside if view.nodes[voter].process in ("paused", "down")]
 
 
 def _describe_partial_partition(view: ClusterView, leader: NodeState, blocked_link_count: int) -> Span:
@@ -371,7 +389,7 @@ def _describe_partial_partition(view: ClusterView, leader: NodeState, blocked_li
 
 
 def _narrate_nodes_paused(view: ClusterView) -> Span | None:
-    paused = [name for name, node in view.nodes.items() if node.process == "paused"]
+    paused = _list_nodes(view, "paused")
     if not paused:
         return None
     verb = "is" if len(paused) == 1 else "are"
@@ -383,7 +401,7 @@ def _narrate_nodes_paused(view: ClusterView) -> Span | None:
 
 
 def _narrate_nodes_down(view: ClusterView) -> Span | None:
-    down = [name for name, node in view.nodes.items() if node.process == "down"]
+    down = _list_nodes(view, "down")
     if not down:
         return None
     verb = "is" if len(down) == 1 else "are"
@@ -460,8 +478,7 @@ def _narrate_active_fault(view: ClusterView) -> Span | None:
 def _describe_newest_fault_effect(view: ClusterView) -> str:
     display = FAULT_DISPLAYS.get(view.faults[max(view.faults)].fault.kind)
     effect = display.narration if display and display.narration else "the fault stays active until healed"
-    more = f" {len(view.faults)} faults are active." if len(view.faults) > 1 else ""
-    return f"{effect[:1].upper()}{effect[1:]}.{more}"
+    return f"{effect[:1].upper()}{effect[1:]}."
 
 
 def _narrate_short_timeout(view: ClusterView) -> Span | None:
@@ -588,7 +605,84 @@ STEPS: dict[Rule, tuple[hints.Step, ...]] = {
 }
 
 
+# ---- what each sentence accounts for ---------------------------------------------------------------------------------
+
+
+def _mention_everything(view: ClusterView) -> Mentioned:
+    """For a sentence that matters so much more than any fault that it needs all the room."""
+    return Mentioned(view.nodes, view.faults)
+
+
+def _list_blocking_faults(view: ClusterView) -> set[int]:
+    """Return the partitions, and the losses of every message. A link names only one of the faults that block it."""
+    partitions = {fault_id for fault_id, active in view.faults.items() if active.fault.kind in ("cut", "isolate")}
+    return partitions | set(blocked_links(view).values())
+
+
+def _list_disk_faults(view: ClusterView) -> set[int]:
+    return {fault_id for fault_id, active in view.faults.items() if active.fault.kind == "disk"}
+
+
+def _mention_reach(view: ClusterView, node: NodeId) -> Mentioned:
+    """A sentence that a node reaches too few voters accounts for the blocked links."""
+    is_cut_off = not count_reachable_voters(view, node).is_majority
+    return Mentioned(fault_ids=_list_blocking_faults(view) if is_cut_off else ())
+
+
+def _mention_leaderless(view: ClusterView) -> Mentioned:
+    if not cluster_status(view).voters.is_majority:
+        return Mentioned(fault_ids=_list_disk_faults(view) | _list_blocking_faults(view))
+    paused = current_leader(view)
+    return Mentioned(nodes=[paused.node] if paused else ())
+
+
+def _mention_stalled_writes(view: ClusterView) -> Mentioned:
+    return Mentioned(fault_ids=() if cluster_status(view).voters.is_majority else _list_disk_faults(view))
+
+
+def _mention_leader_disk(view: ClusterView) -> Mentioned:
+    leader = _require_leader(view).node
+    faults = [each for each in _list_disk_faults(view) if view.faults[each].fault.targets == (leader,)]
+    return Mentioned(fault_ids=faults)
+
+
+def _mention_lost_zones(view: ClusterView) -> Mentioned:
+    lost = list_lost_zones(view, _require_leader(view).node)
+    nodes = [node for zone in lost for node in view.zones.nodes_in(zone) if node in view.nodes]
+    stopped = [node for node in nodes if view.nodes[node].process != "up"]
+    return Mentioned(stopped, () if stopped else _list_blocking_faults(view))
+
+
+MENTIONS: dict[Rule, Callable[[ClusterView], Mentioned]] = {
+    _narrate_violation: _mention_everything,
+    _narrate_lab_ended: _mention_everything,
+    _narrate_too_few_voters: lambda view: Mentioned(nodes=voters_of(view)),
+    _narrate_no_connected_majority: lambda view: Mentioned(fault_ids=_list_blocking_faults(view)),
+    _narrate_leader_cut_off: lambda view: _mention_reach(view, _require_leader(view).node),
+    _narrate_leaderless: _mention_leaderless,
+    _narrate_no_write_commits: _mention_stalled_writes,
+    _narrate_stale_leader: lambda view: _mention_reach(view, _list_stale_leaders(view)[0]),
+    _narrate_leader_disk_stalled: _mention_leader_disk,
+    _narrate_zone_lost: _mention_lost_zones,
+    _narrate_network_partitioned: lambda view: Mentioned(
+        _list_stopped_beside_leader(view), _list_blocking_faults(view)
+    ),
+    _narrate_nodes_paused: lambda view: Mentioned(nodes=_list_nodes(view, "paused")),
+    _narrate_nodes_down: lambda view: Mentioned(nodes=_list_nodes(view, "down")),
+    _narrate_active_fault: lambda view: Mentioned(fault_ids=[max(view.faults)]),
+    _narrate_lab_frozen: lambda view: Mentioned(nodes=[leader.node] if (leader := current_leader(view)) else ()),
+}
+
+
 # ---- helpers ---------------------------------------------------------------------------------------------------------
+
+
+def _list_nodes(view: ClusterView, process: str) -> list[NodeId]:
+    return [name for name, node in view.nodes.items() if node.process == process]
+
+
+def _list_stale_leaders(view: ClusterView) -> list[NodeId]:
+    return [node for node, state in display_states(view).items() if state == "stale"]
 
 
 def _require_leader(view: ClusterView) -> NodeState:
@@ -607,7 +701,7 @@ def _describe_leader(view: ClusterView) -> str:
     term = leader.term
     if view.nodes[node].process == "paused":
         return f"Leader {node} (term {term}) is paused."
-    stale = [name for name, state in display_states(view).items() if state == "stale"]
+    stale = _list_stale_leaders(view)
     if stale:
         unaware = f"{join_names(stale)} {'has' if len(stale) == 1 else 'have'} not seen term {term} and cannot commit"
         return f"{join_names([node, *stale])} {'both' if len(stale) == 1 else 'all'} act as leader: {unaware}."

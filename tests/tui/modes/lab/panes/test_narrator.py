@@ -10,6 +10,7 @@ from cluster.telemetry.view import ClusterView
 from tests.marks import exhaustive_except
 from tests.tui import sample_views as views
 from tests.tui.row_text import lines
+from tests.tui.simulated_lab import SimulatedLab
 from tui.modes.lab.panes import narrator, why
 from tui.state import UiState
 
@@ -67,6 +68,36 @@ def test_partition_names_both_sides() -> None:
         "Network partition. Leader n3 (term 8) reaches 3 voters and can commit. "
         "n4 and n5 cannot elect a leader or commit."
     )
+
+
+def read_after(commands: list[str]) -> str:
+    lab = SimulatedLab(1)
+    for command in commands:
+        lab.run(command, 0.02)
+    return "".join(lines(narrator.rows(lab.view, UiState(), 80, 2))).strip()
+
+
+@pytest.mark.parametrize(
+    ("commands", "said"),
+    [
+        (
+            ["isolate n5", "pause n4 15s"],
+            "Network partition: n5 is cut off and n4 is paused. Leader n3 (term 1) reaches 3 voters and can commit. "
+            "One more failure stops all writes.",
+        ),
+        (["crash n3"], "starts an election. n3 is down."),
+        (["crash n1", "pause n2 15s"], "one more failure stops all writes. n1 is down."),
+        (["skew n1 +5s", "crash n2"], "tolerates 1 more failure. Also active: skew n1 +5s."),
+        (["dup n1 10%", "drift n3 2", "isolate n5"], "commit. Also active: dup n1 10% and drift n3 2."),
+        (["dup n1 10%", "drift n3 2", "skew n4 +1s", "isolate n5"], "Also active: dup, drift and skew."),
+        (
+            ["dup n1 10%", "drift n3 2", "skew n4 +1s", "reorder n1 10%", "isolate n5"],
+            "Also active: 4 other faults.",
+        ),
+    ],
+)
+def test_sentence_accounts_for_every_fault_in_80_columns(commands: list[str], said: str) -> None:
+    assert said in read_after(commands)
 
 
 def test_minority_leader_cannot_commit() -> None:
