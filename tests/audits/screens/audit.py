@@ -100,9 +100,9 @@ def judge_sample(sample, texts, seed, findings):
             findings.errors.append(Error(seed, sample.at_us, DISAGREEMENT, claim, " / ".join(statements.values())))
 
 
-def judge_history(seed, history, findings, read=read_screens):
+def judge_history(seed, history, findings):
     for at_us, view in history.views.items():
-        judge_sample(Sample(history, at_us), read(view, random.Random(at_us)), seed, findings)
+        judge_sample(Sample(history, at_us), read_screens(view, random.Random(at_us)), seed, findings)
 
 
 def choose_run(seed, with_places=False):

@@ -114,12 +114,16 @@ def _list_suspicions_us(sample, observer, peer):
 def _explain_suspicion(history, observer, peer, at_us):
     """Return the outages that may be given as a suspicion's cause. "" is among them unless an outage is to blame.
 
-    An outage is to blame if it lasts at the time of the suspicion, or if outages fill most of the silence.
+    An outage is to blame if it lasts at the time of the suspicion, or if outages fill most of the silence. The
+    observer does not count its own pauses, so an outage during one of them has added nothing.
     """
     start_us = history.last_heartbeat_us(observer, peer, at_us - 1)
     causes = set().union(*(moment.outages(observer, peer) for moment in history.between(start_us, at_us)))
-    stopped_us = history.measure_us(start_us, at_us, lambda moment: moment.outages(observer, peer))
-    is_to_blame = history.at(at_us).outages(observer, peer) or 3 * stopped_us > 2 * (at_us - start_us)
+    counted_us = history.measure_us(start_us, at_us, lambda moment: observer in moment.running)
+    stopped_us = history.measure_us(
+        start_us, at_us, lambda moment: observer in moment.running and moment.outages(observer, peer)
+    )
+    is_to_blame = history.at(at_us).outages(observer, peer) or 3 * stopped_us > 2 * counted_us
     if "unreachable" in history.at(at_us).outages(observer, peer):
         causes.discard("paused")  # which the screens count as a wrong suspicion
     return causes if is_to_blame else causes | {""}
@@ -249,12 +253,14 @@ def was_silent_because(sample, peer, cause, time):
 
 
 def measured_silence(sample, time, observer=None):
-    """An observer's own measurement follows its clock, and the run does not record that."""
+    """An observer's own measurement follows its clock."""
     observer = observer or sample.source.pair[0]
-    has_clock_fault = any(fault.kind in _CLOCK_FAULTS and observer in fault.targets for fault in sample.faults)
     if was_silent_for(sample, time) or _is_counted_part_of_a_silence(sample, observer, time):
         return True
-    return None if has_clock_fault else False
+    peer = sample.source.pair[1]
+    ended_us = [each.counted_us for each in sample.history.silences[observer, peer] if each.ended_us <= sample.at_us]
+    ongoing_us = sample.history.policy.detect.timeout_us - sample.last_timers(observer).left_us[peer, "timeout"]
+    return any(map(time.matches, [*ended_us, ongoing_us]))
 
 
 def was_whole_silence(sample, time):

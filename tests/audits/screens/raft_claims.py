@@ -3,6 +3,8 @@
 Each function takes the `Sample` and the values in the statement. It returns None if the run cannot decide.
 """
 
+from functools import lru_cache
+
 from cluster.core.types import MS, SECOND
 from tests.audits.screens.sample import REPORT_INTERVAL_US
 
@@ -103,11 +105,14 @@ def count_disk_faults(sample, number, state):
     return len(faulty | stuck) >= number
 
 
+@lru_cache(maxsize=10)
 def _list_write_waits_us(sample, node):
     times_us = sample.report_times_us(node)
     writes = [write for write in sample.history.writes[node] if write.ended_us >= times_us[-1]]
-    for at_us in times_us:
-        yield max((at_us - write.began_us for write in writes if write.began_us <= at_us <= write.ended_us), default=0)
+    return [
+        max((at_us - write.began_us for write in writes if write.began_us <= at_us <= write.ended_us), default=0)
+        for at_us in times_us
+    ]
 
 
 def has_pending_write(sample, time, node=None):
@@ -126,6 +131,10 @@ def is_host_slow(sample):
 def is_split(sample):
     names = list(sample.now.nodes)
     return any(sample.now.is_unreachable(names[0], name) for name in names)
+
+
+def are_cut_off_from_leader(sample, nodes):
+    return all({(node, sample.now.leader), (sample.now.leader, node)} & sample.now.dead_links for node in nodes)
 
 
 def count_dead_links(sample, number):
@@ -173,15 +182,16 @@ def has_no_leader_in_reach(sample, node):
 
 def had_term(sample, node, term, time=None):
     """Judge that a node led a term, for this long until it stepped down, crashed or was succeeded."""
-
-    def is_newest_leader(moment):
-        return (moment.nodes[node].role, moment.nodes[node].term) == ("leader", term)
-
-    elections_us = [
-        at_us for at_us, _, _, new in sample.history.role_changes if new.role == "leader" and new.term > term
-    ]
-    length_us = sample.history.measure_us(0, min([sample.at_us, *elections_us]), is_newest_leader)
-    return length_us > 0 and (time is None or time.matches(length_us))
+    began_us = None
+    ends_us = [sample.at_us]
+    for at_us, name, old, new in sample.history.role_changes:
+        if (name, new.role, new.term) == (node, "leader", term):
+            began_us = at_us
+        elif (name, old.role, old.term) == (node, "leader", term) or (new.role == "leader" and new.term > term):
+            ends_us.append(at_us)
+    if began_us is None or began_us >= min(ends_us):
+        return False
+    return time is None or time.matches(min(ends_us) - began_us)
 
 
 def followed_gap(sample, term, time):
@@ -364,7 +374,7 @@ def has_commit(sample, node, number):
 
 def has_matched(sample, node, number):
     """The leader knows no more than the follower has ever had."""
-    return number <= max(moment.nodes[node].last_index for moment in sample.history.between(0, sample.at_us))
+    return any(number <= moment.nodes[node].last_index for moment in reversed(sample.history.between(0, sample.at_us)))
 
 
 def has_log(sample, last, number):
@@ -379,7 +389,7 @@ def _find_oldest_commit(sample):
 
 
 def is_committed_up_to(sample, number):
-    newest = max(node.commit for moment in sample.history.between(0, sample.at_us) for node in moment.nodes.values())
+    newest = sample.history.highest_commit(sample.at_us)
     is_recent = number >= _find_oldest_commit(sample) or any(map(sample.has_just_started, sample.now.nodes))
     return number <= newest and is_recent
 

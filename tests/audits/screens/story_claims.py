@@ -67,8 +67,7 @@ def changed_opinions(sample, time, nodes, verb, peers):
 
 def lost_quorum(sample, time, node=None):
     def is_lost(moment):
-        found = len(moment.reached_by(node)) if node else moment.largest_group(moment.writable)
-        return found < moment.majority
+        return len(moment.reached_by(node)) < moment.majority if node else not moment.has_writable_majority
 
     return _follows_action(
         sample, time, [each.at_us for each in sample.history.between(0, sample.at_us) if is_lost(each)]
@@ -77,7 +76,7 @@ def lost_quorum(sample, time, node=None):
 
 def regained_quorum(sample, time):
     moments = sample.history.between(0, sample.at_us)
-    has_quorum = [(each.at_us, each.largest_group(each.writable) >= each.majority) for each in moments]
+    has_quorum = [(each.at_us, each.has_writable_majority) for each in moments]
     return _follows_action(sample, time, [at_us for (_, had), (at_us, has) in pairwise(has_quorum) if has and not had])
 
 
@@ -120,6 +119,8 @@ def count_other_suspicions(sample, number):
     if suspicions is None or sample.faults[0].ended_us <= sample.at_us:
         return None
     listed = sum(len(nodes.split()) * len(peers.split()) for nodes, peers in _PAIRS.findall(sample.source.text))
+    if "more)" in sample.source.text or "not shown" in sample.source.text:  # a small pane hides lines
+        return listed + number <= len(suspicions)
     return listed + number == len(suspicions)
 
 

@@ -1,39 +1,61 @@
 """No statement on the screens is false, no two screens disagree, and planted errors fail the audit."""
 
+import random
 import re
-from collections import defaultdict
 
 import pytest
 from msgspec.structs import replace
 
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.view import FaultView
-from tests.audits.screens.audit import DISAGREEMENT, Findings, audit, choose_run, format_report, judge_history
+from tests.audits.screens.audit import DISAGREEMENT, Findings, audit, choose_run, format_report, judge_sample
 from tests.audits.screens.reading import PANES, read_screens
+from tests.audits.screens.sample import Sample
 from tests.audits.screens.truth import record_history
 
 pytestmark = pytest.mark.exhaustive
 
 # The later seeds each have a rare error that was fixed: a false lag, a total loss, a skewed disk wait, a stale leader,
-# a restarted observer, two with a fast clock, a pause of two nodes, and φ at the threshold.
-QUICK_SEEDS = (*range(8), 35, 36, 34, 375, 222, 331, 406, 328, 350, 40_077, 50_188)
+# a restarted observer, two with a fast clock, a pause of two nodes, φ at the threshold, advice for a pause that ended
+# in a partition, and a clock that jumps.
+QUICK_SEEDS = (*range(2), 35, 36, 34, 375, 222, 331, 406, 328, 350, 40_077, 50_188, 84_031, 84_013)
 QUICK_SEEDS_WITH_PLACES = (35, 100)  # a region is isolated; a node has its own election timeout
 FULL_SEEDS_WITH_PLACES = range(40_000, 40_100)
 FULL_SEEDS = range(40_000, 40_300)
-# A little above the shares at present, so that a screen cannot pass by being reworded.
-UNJUDGED_SHARES_MAX = {"live": 0.15, "raft": 0.2, "gossip": 0.1, "faults": 0.35, "detector": 0.27}
+UNJUDGED_SHARE_MAX = 0.08  # so that a screen cannot pass by being reworded
 
 
 def reword(pane, pattern, replacement):
-    def read(view, rng):
-        for source in read_screens(view, rng):
+    """Return a function that rewords a pane, and keeps only its screen. It keeps nothing if the pattern is absent."""
+
+    def plant(view, texts):
+        screens = {each.screen for each in texts if each.pane == pane and re.search(pattern, each.text)}
+        for source in (each for each in texts if each.screen in screens):
             yield source._replace(text=re.sub(pattern, replacement, source.text)) if source.pane == pane else source
 
-    return read
+    return plant
 
 
 def distort(change):
-    return lambda view, rng: read_screens(change(view), rng)
+    def plant(view, texts):
+        changed = change(view)
+        return read_screens(changed, random.Random(0)) if changed != view else ()
+
+    return plant
+
+
+def read_history(history):
+    return {at_us: list(read_screens(view, random.Random(at_us))) for at_us, view in history.views.items()}
+
+
+def is_caught(history, texts_by_time, plant, screen, claim):
+    """Return whether the claim objects to the planted error. Another test shows that it accepts the real screens."""
+    found = Findings()
+    for at_us, texts in texts_by_time.items():
+        judge_sample(Sample(history, at_us), plant(history.views[at_us], texts), 0, found)
+        if any((error.screen, error.claim) == (screen, claim) for error in found.errors):
+            return True
+    return False
 
 
 def ignore_pauses(view):
@@ -68,6 +90,61 @@ PLANTED = {
     "calls a crash a pause": (reword("phipicture", "crashed", "only paused"), "detector", "is_peer_in_state"),
     "differs from another screen": (reword("cards", "suspects", "trusts"), DISAGREEMENT, "suspects"),
 }
+# More of them, by the claim that must object: the pane, a pattern, and its replacement.
+REWORDINGS = {
+    "is_moderate": ("narrator", r"acceptable-pause \d", "acceptable-pause 7"),
+    "removes_suspicion": ("narrator", r"acceptable-pause \d", "acceptable-pause 0"),
+    "has_cost": ("narrator", r"(?<=a crash in )\d", add_one),
+    "are_all_mentioned": ("narrator", r" Also active: .*", ""),
+    "is_active": ("narrator", r"Also active: \w+", "Also active: reorder"),
+    "are_cut_off_from_leader": ("narrator", r"Leader (n\d)", r"\1 is cut off. Leader \1"),
+    "has_write_rate": ("cards", r"\d+ writes/s", "90 writes/s"),
+    "has_link_faults": ("cards", r"\d+% loss", "12% loss"),
+    "has_skew": ("cards", r"clock \+", "clock -"),
+    "has_drift": ("cards", r"clock ×", "clock ×1"),
+    "has_clock_fault": ("cards", "in sync", "clock!"),
+    "has_faulty_disk": ("cards", "in sync", "disk!"),
+    "is_process_in_state": ("inspector", "process running", "process paused"),
+    "has_role": ("inspector", "role follower", "role candidate"),
+    "voted_for": ("inspector", r"voted for n\d", "has not voted"),
+    "voted_for_itself": ("inspector", r"voted for n\d", "voted for itself"),
+    "has_applied": ("inspector", "applied ", "applied 9"),
+    "count_uncommitted": ("inspector", r"(?=1 entry not)", "9"),
+    "has_election_timer": ("inspector", r"(?<=timeout in )\d", add_one),
+    "is_stopped": ("inspector", "timer election.*", "timer stopped: the process is not running"),
+    "is_disk_idle": ("inspector", "disk write pending", "disk idle"),
+    "has_fsync_median": ("inspector", "disk idle", "disk idle, fsync 0 µs (median)"),
+    "count_cleared": ("story", r"(?=\d+ suspicions cleared)", "9"),
+    "was_elected_in_second": ("story", r"\+\d+ ms ★", "\n00:59 ★"),
+    "stepped_down_in_second": ("story", r"\+\d+ ms ▾", "\n00:59 ▾"),
+    "changed_opinions_in_second": ("story", r"\+\d+ ms φ", "\n00:59 φ"),
+    "count_gaps": ("leaders", r"\d(?= gap)", add_one),
+    "had_gap": ("leaders", r"(?<=o leader for )\d", add_one),
+    "is_commit_held": ("progress", r"on \d nodes", "on 6 nodes"),
+    "will_be_overwritten": ("raftnarrator", r"Uncommitted (entry|entries) \d+", r"Uncommitted \1 1"),
+    "has_committed_entry": ("raftnarrator", r"(?<=committed entry )(\d+) \(term ", r"\1 (term 9"),
+    "discarded": ("raftnarrator", r"(?<=leader of term )\d", add_one),
+    "diverge_at": ("raft_logs", r"diverge at \d+", "diverge at 1"),
+    "has_begun": ("faultlist", r"\d+%", "12%"),
+    "was_followed_by_election": ("faultlist", "measuring…", "new leader"),
+    "was_followed_by_suspicion": ("faultlist", "measuring…", "suspected"),
+    "caused_no_outage": ("faultlist", r"[\d.]+ s outage", "no outage"),
+    "has_peak_rate": ("faultlist", "peak ", "peak 1"),
+    "count_unexplained": ("faultlist", "measuring…", "Cause unclear: 99 suspicions from +1.0 s on."),
+    "has_measured_no_fault": ("faultnarrator", "No outage was seen", "No requests have been measured during a fault"),
+    "convicted": ("phipicture", "SUSPECTED at ", "SUSPECTED at 1"),
+    "tolerated": ("phipicture", "timeout would suspect.*", "timeout would tolerate it"),
+    "kept_trusting": ("phipicture", r"(WHY n\d) SUSPECTED", r"\1 TRUSTED"),
+    "reached_level": ("phipicture", r"reached 99\+", "reached 1.0"),
+    "ended_ago": ("phipicture", "just now", "5 s ago"),
+    "has_time_left": ("phipicture", r"(?<=timeout )\d(?=\d\d ms left)", add_one),
+    "noticed_later": ("phinarrator", "noticed ", "noticed 1"),
+    "noticed_sooner": ("phinarrator", " later", " sooner"),
+    "measured_silence": ("phinarrator", "measured ", "measured 1"),
+    "has_fewer_false_alarms": ("philearning", "alarms: timeout", "alarms: φ"),
+}
+SCREEN_BY_PANE = {pane: screen for screen, panes in PANES.items() for pane in panes}
+PLANTED |= {claim: (reword(*change), SCREEN_BY_PANE[change[0]], claim) for claim, change in REWORDINGS.items()}
 
 
 PLANTED_WITH_PLACES = {
@@ -79,30 +156,34 @@ PLANTED_WITH_PLACES = {
 }
 
 
-@pytest.fixture(scope="module")
-def histories_with_places():
-    return {seed: record_history(choose_run(seed, with_places=True)) for seed in QUICK_SEEDS_WITH_PLACES}
+def read_runs(seeds, with_places=False):
+    """Return each seed's history and its texts. The real screens and the planted errors share them."""
+    histories = {seed: record_history(choose_run(seed, with_places)) for seed in seeds}
+    return {seed: (history, read_history(history)) for seed, history in histories.items()}
 
 
-@pytest.fixture(scope="module")
-def findings():
-    """Judge the real screens and the planted errors together, because they share each run's history."""
-    found = defaultdict(Findings)
-    for seed in QUICK_SEEDS:
-        run = choose_run(seed)
-        history = record_history(run)
-        found["real"].scripts[seed] = run.branch.setup.script
-        judge_history(seed, history, found["real"])
-        for name, (read, _, _) in PLANTED.items():
-            if not list_caught(found, name):
-                judge_history(seed, history, found[name], read)
+def judge_runs(runs):
+    found = Findings()
+    for seed, (history, texts_by_time) in runs.items():
+        found.scripts[seed] = history.setup.script
+        for at_us, texts in texts_by_time.items():
+            judge_sample(Sample(history, at_us), texts, seed, found)
     return found
 
 
-def list_caught(findings, name):
-    _, screen, claim = PLANTED[name]
-    errors = set(findings[name].errors) - set(findings["real"].errors)
-    return [error for error in errors if (error.screen, error.claim) == (screen, claim)]
+@pytest.fixture(scope="module")
+def runs():
+    return read_runs(QUICK_SEEDS)
+
+
+@pytest.fixture(scope="module")
+def runs_with_places():
+    return read_runs(QUICK_SEEDS_WITH_PLACES, with_places=True)
+
+
+@pytest.fixture(scope="module")
+def findings(runs):
+    return judge_runs(runs)
 
 
 def report_on(findings, screen):
@@ -112,40 +193,29 @@ def report_on(findings, screen):
 
 @pytest.mark.parametrize("screen", [*PANES, DISAGREEMENT])
 def test_screen_has_no_error(findings, screen):
-    real = findings["real"]
-    assert not any(error.screen == screen for error in real.errors), report_on(real, screen)
+    assert not any(error.screen == screen for error in findings.errors), report_on(findings, screen)
 
 
 @pytest.mark.parametrize("screen", PANES)
 def test_most_statements_are_judged(findings, screen):
-    real = findings["real"]
-    assert real.unjudged_share(screen) <= UNJUDGED_SHARES_MAX[screen], report_on(real, screen)
+    assert findings.unjudged_share(screen) <= UNJUDGED_SHARE_MAX, report_on(findings, screen)
 
 
 @pytest.mark.parametrize("name", PLANTED)
-def test_planted_error_fails_the_audit(findings, name):
-    assert list_caught(findings, name)
+def test_planted_error_fails_the_audit(runs, name):
+    assert any(is_caught(*run, *PLANTED[name]) for run in runs.values())
 
 
-def test_screens_with_places_have_no_error(histories_with_places):
-    found = Findings()
-    for seed, history in histories_with_places.items():
-        judge_history(seed, history, found)
-    assert not found.errors
-    assert found.unjudged_share("live") <= UNJUDGED_SHARES_MAX["live"]
+def test_screens_with_places_have_no_error(runs_with_places):
+    found = judge_runs(runs_with_places)
+    assert not found.errors, format_report(found)
+    assert found.unjudged_share("live") <= UNJUDGED_SHARE_MAX, format_report(found)
 
 
 @pytest.mark.parametrize("name", PLANTED_WITH_PLACES)
-def test_planted_error_about_zones_fails_the_audit(histories_with_places, name):
-    read, claim = PLANTED_WITH_PLACES[name]
-
-    def read_cards(view, rng):
-        return [next(source for source in read(view, rng) if source.pane == "cards")]
-
-    found = Findings()
-    for seed, history in histories_with_places.items():
-        judge_history(seed, history, found, read_cards)
-    assert claim in {error.claim for error in found.errors}
+def test_planted_error_about_zones_fails_the_audit(runs_with_places, name):
+    plant, claim = PLANTED_WITH_PLACES[name]
+    assert any(is_caught(*run, plant, "live", claim) for run in runs_with_places.values())
 
 
 @pytest.mark.slow

@@ -144,6 +144,10 @@ class Moment:
     def largest_group(self, among):
         return max((len(self.reached_by(name, among)) for name in among), default=0)
 
+    @cached_property
+    def has_writable_majority(self):
+        return self.largest_group(self.writable) >= self.majority
+
     def can_commit(self, name):
         """Return whether the node leads, and reaches a majority that can write to disk."""
         is_leading = name == self.leader and name in self.running

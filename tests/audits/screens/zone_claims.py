@@ -4,6 +4,7 @@ A time for a commit or an acknowledgement is compared with those of the next few
 function takes the `Sample` and the values in the statement. It returns None if the run cannot decide.
 """
 
+from functools import lru_cache
 from typing import NamedTuple
 
 from cluster.core.types import MS, SECOND
@@ -23,6 +24,7 @@ class Replication(NamedTuple):
     acks_us: dict
 
 
+@lru_cache(maxsize=1)
 def _list_replications(sample):
     leader = sample.now.leader
     if not leader:
