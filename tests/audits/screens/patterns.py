@@ -22,7 +22,7 @@ _VERB = r"crash|pause|isolated?|partition|latency|loss|throttle|dup|reorder|disk
 # A fault's command, which may be shortened: its verb, and then nodes, zones and values.
 _COMMAND = (
     rf"\b(?:{_VERB})\b(?:[ ,](?:n\d|us|eu|ap|az\d|all|rest|\d nodes|[|>]|ring|bridge|slow|hang|fail|for"
-    r"|[-+±]?\d+(?:\.\d+)?(?:m?s|%|kB/s)?)(?![\w/%…]| m?s\b|(?<=\d) (?:no?d?e?…|requests?|errors?)|\.\d))*"
+    r"|[-+±]?\d+(?:\.\d+)?(?:m?s|%|kB/s)?)(?![\w/%…]| unserved| m?s\b|(?<=\d) (?:no?d?e?…|requests?|errors?)|\.\d))*"
 )
 _LINK_EFFECT = rf"(?:(?:[\d.]+% )?(?:loss|dup|reorder)|(?:{DURATION} )?slow|throttled|cut)"
 _BLANKS = {
