@@ -53,8 +53,10 @@ def disturb(lab, step, node):
     elif step == "suspected pause" and len(lab.event_hub.view.nodes) > 1 and lab.ask(f"pause {node}").ok:
         lab.kernel()
         observer = "n2" if node == "n1" else "n1"
-        lab.event_hub.emit(e.SuspicionChanged(observer, now_us(), node, True, 80, "akka", 1_500 * MS))
+        lab.event_hub.emit(e.SuspicionChanged(observer, now_us(), node, True, 80, "akka", 400 * MS))
         lab.ask(f"resume {node}")
+        lab.kernel()
+        lab.event_hub.emit(e.SuspicionChanged(observer, now_us(), node, False, 0, "akka", 900 * MS))
     elif step == "overload":
         lab.event_hub.emit(e.SupervisorTick(now_us(), 0, 3_000 * MS))
         lab.event_hub.emit(e.RoleReported(node, now_us(), "candidate", 9, None, ""))

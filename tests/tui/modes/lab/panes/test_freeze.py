@@ -127,7 +127,7 @@ def test_sparklines_have_no_dip_after_freeze() -> None:
             "n3 and n4 both act as leader: n4 has not seen term 8 and cannot commit.",
         ),
         (views.healthy(), "Leader n3 (term 8) reaches 5 of 5 voters."),
-        (views.no_leader(), "No leader: n2 is requesting votes."),
+        (views.no_leader(), "No leader: n2 is requesting votes. n3 is down."),
         (
             views.build(views.ClusterSpec(paused=("n3",), faults=(views.fault(18, "pause", "pause n3", ("n3",)),))),
             "Leader n3 (term 8) is paused.",
