@@ -195,10 +195,13 @@ class Findings(NamedTuple):
     hasteners: tuple[Blocker, ...] = ()
 
 
-def find_blockers(waits: Sequence[Wait], count: int = 1, needed_us: Micros = _NEEDED_US) -> Findings:
+def find_blockers(
+    waits: Sequence[Wait], count: int = 1, needed_us: Micros = _NEEDED_US, *, is_last_resort: bool = False
+) -> Findings:
     """Find the fewest faults that explain `count` of the waits. Find none if the faults explain fewer waits.
 
-    `needed_us` is the shortest time without any blocker in which the wait would probably have ended.
+    `needed_us` is the shortest time without any blocker in which the wait would probably have ended. As a last resort
+    for a timeout that nothing else explains, half of the usual share is enough.
     """
     if not 0 < count <= len(waits):
         return Findings()
@@ -210,7 +213,8 @@ def find_blockers(waits: Sequence[Wait], count: int = 1, needed_us: Micros = _NE
     blockers = list(dict.fromkeys(blocker for wait in waits for blocker in wait.list_blockers()))
     origins = sorted(dict.fromkeys(each.origin for each in blockers), key=lambda origin: _rank(waits, origin))
     origins = origins[-_ORIGINS_MAX:]
-    if measure(origins, counts_future=True) < _SHARE_MIN:
+    share_min = _SHARE_MIN / 2 if is_last_resort else _SHARE_MIN
+    if measure(origins, counts_future=True) < share_min:
         return Findings()
     margin = min(_NEEDED_SHARE, needed_us / max(wait.length_us for wait in waits))
     target = measure(origins, counts_future=False) - margin
@@ -226,7 +230,7 @@ def find_blockers(waits: Sequence[Wait], count: int = 1, needed_us: Micros = _NE
     )
 
 
-def _rank(waits: Sequence[Wait], origin: int | Blocker) -> tuple[bool, float, bool, bool, Micros]:
+def _rank(waits: Sequence[Wait], origin: int | Blocker) -> tuple[bool, float, bool, bool, bool, Micros]:
     """Return a sort key that is lowest for the weakest fault and, among equals, for the one that came last."""
     hindrances = [each for wait in waits for each in wait.hindrances if each.blocker.origin == origin]
     share = sum(wait.share_of({origin}) for wait in waits) / len(waits)
@@ -236,7 +240,10 @@ def _rank(waits: Sequence[Wait], origin: int | Blocker) -> tuple[bool, float, bo
     # A fault that was well on its way to causing the timeout is the cause, even if another one then hastened it.
     is_fault = isinstance(origin, int)
     suffices = is_fault and share >= _SHARE_MIN and all(wait.is_outlasted_by({origin}) for wait in waits)
-    return suffices, round(share, 2), any(each.is_total for each in hindrances), is_down, -start_us
+    is_total = any(each.is_total for each in hindrances)
+    # A partition drops a message before packet loss can.
+    is_loss = any(each.blocker.cause == "loss" for each in hindrances)
+    return suffices, round(share, 2), is_total, is_down, not is_loss, -start_us
 
 
 # ---- wording ---------------------------------------------------------------------------------------------------------

@@ -75,7 +75,8 @@ def _explain_silence(trace: RunTrace, claim: SuspicionStarted | PhiReading) -> C
     setting = _blame_settings(trace, claim, heard_us)
     if not findings.causes and not setting.text:
         # Latency that began before the last heartbeat set out can still lengthen the exchange that brings the next.
-        findings = find_blockers([conditions.build_gossip_wait(claim.subject, claim.node)])
+        wait = conditions.build_gossip_wait(claim.subject, claim.node)
+        findings = find_blockers([wait], is_last_resort=True)
     relays = [each for each in findings.causes if each.node not in ("", claim.subject, claim.node)]
     others = [each for each in findings.causes if each not in relays]
     if relays and not all(each.node for each in others):

@@ -16,7 +16,7 @@ from cluster.debugger.blockers import Blocker, Cause, describe_blockers, find_bl
 from cluster.debugger.claims import Claim, InputHandled
 from cluster.debugger.raft.claims import NodeStatus, RaftEffects
 from cluster.debugger.raft.leader_terms import find_next_role_change, list_voters
-from cluster.debugger.raft.summaries import build_node_status, is_election_timeout
+from cluster.debugger.raft.summaries import build_node_status
 from cluster.debugger.raft.vote_rejections import build_rejection_claim
 from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.traces.turn_queries import reports_of
@@ -70,9 +70,14 @@ def explain_defeat(trace: RunTrace, status: NodeStatus) -> Cause:
     own = [*conditions.list_stops(node), *conditions.list_disk_faults(node, period_us)]
     waits = {}
     for voter in voters:
-        if voter == node or voter in rejections:
+        if voter == node:
             continue
-        hindrances = [*own, *conditions.list_round_trip(node, voter)]
+        hindrances = conditions.list_round_trip(node, voter)
+        is_cut_off = any(each.is_total and each.start_us <= conditions.end_us < each.end_us for each in hindrances)
+        if voter in rejections and not is_cut_off:
+            continue
+        rejections.pop(voter, None)  # it may have changed its mind since
+        hindrances += own
         if status.role == "candidate":  # a pre-vote is not stored
             hindrances += conditions.list_disk_faults(voter, period_us)
         waits[voter] = conditions.build_wait(hindrances)
@@ -89,16 +94,13 @@ def explain_defeat(trace: RunTrace, status: NodeStatus) -> Cause:
 
 
 def find_rejections(trace: RunTrace, candidate: NodeId, step: int) -> dict[NodeId, Rejection]:
-    """Find the voters whose answer in the last two rounds of a node's newest campaign is a rejection."""
+    """Find the voters whose last answer in a node's newest campaign is a rejection."""
     began = _find_campaign_start(trace, candidate, step)
     if began is None:
         return {}
-    rounds = [began]
     totals: dict[NodeId, int] = {}
     rejections: dict[NodeId, Rejection] = {}
     for turn in trace.turns_within(began.step, step):
-        if turn.node == candidate and is_election_timeout(turn):
-            rounds.append(turn)
         for vote in reports_of(turn, VoteDecided):
             if vote.candidate != candidate:
                 continue
@@ -106,11 +108,7 @@ def find_rejections(trace: RunTrace, candidate: NodeId, step: int) -> dict[NodeI
             if not vote.granted and vote.cause is not None:
                 totals[turn.node] = totals.get(turn.node, 0) + 1
                 rejections[turn.node] = Rejection(turn, vote, vote.cause, totals[turn.node])
-    # The requests of the newest round may still be on their way.
-    since_step = rounds[-2:][0].step
-    return {
-        voter: rejections[voter] for voter in sorted_by_number(rejections) if rejections[voter].turn.step > since_step
-    }
+    return {voter: rejections[voter] for voter in sorted_by_number(rejections)}
 
 
 def _find_campaign_start(trace: RunTrace, node: NodeId, step: int) -> Turn | None:

@@ -146,6 +146,26 @@ def test_link_that_a_fault_does_not_affect_fails_the_audit():
     assert "false clause: (fault #1) blocked n2's traffic with n1 and n3" in errors
 
 
+@pytest.mark.parametrize(
+    ("seed", "with_places", "kind", "cause"),
+    [
+        (2_122, False, "step-down", "a partition (fault #3) blocked n2's traffic"),
+        (82_003, True, "election", "n2 was down (fault #1)"),
+        (82_037, True, "candidacy", "packet loss (fault #3) dropped n1's traffic"),
+        (82_131, True, "suspicion", "a slow link (fault #2) delayed"),
+        (84_027, False, "uncommitted", "n3's disk failed (fault #2)"),
+        (84_044, False, "step-down", "n2 had been elected during that fault, because n3 "),
+    ],
+    ids=["partition before loss", "crash before setting", "pending write", "lasting latency", "deposed", "promoted"],
+)
+def test_rare_cause_is_named(seed, with_places, kind, cause):
+    run = generate_run(seed, with_places=with_places)
+    events = [event for event in list_events(run, run.rerun(run.faults), kind) if event.at_us > SECOND]
+    answers = [ask(run, event) for event in events]
+    assert any(cause in answer.conclusion for answer in answers)
+    assert [error for answer in answers for error in find_false_clauses(run, answer)] == []
+
+
 def generate_scripted_run(*script, until_us, **options):
     setup = Setup(steps=until_us // 100, fault_kinds=(), script=script, **options)
     branch = Branch("a", setup)
