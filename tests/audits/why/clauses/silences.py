@@ -2,7 +2,7 @@
 
 import re
 
-from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse
+from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, InstallSnapshot, InstallSnapshotResponse
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import MS
 from cluster.telemetry.tracing.input_kinds import START
@@ -24,7 +24,7 @@ def _silence(records, duration):
     silences_us = []
     for timeout in records.list_timeouts():
         for node in records.nodes:
-            last = {turn.sender: turn for turn in records.list_received(node, AppendEntries, timeout)}
+            last = {turn.sender: turn for turn in records.list_received(node, AppendEntries | InstallSnapshot, timeout)}
             elections = [turn for turn in records.list_role_changes(after="leader") if turn.step < timeout.step]
             silences_us += [timeout.at_us - turn.at_us for turn in (*last.values(), *elections[-1:])]
     return is_any(duration, silences_us)
@@ -44,7 +44,7 @@ def _lost_quorum(records, leader, own_duration, duration):
     for turn in records.list_role_changes(leader, before="leader"):
         elected = [each for each in records.list_role_changes(leader, after="leader") if each.step < turn.step][-1]
         heard_us = dict.fromkeys(set(records.nodes) - {leader}, elected.at_us)
-        for response in records.list_received(leader, AppendEntriesResponse, turn):
+        for response in records.list_received(leader, AppendEntriesResponse | InstallSnapshotResponse, turn):
             heard_us[response.sender] = max(response.at_us, elected.at_us)
         quorum_us = sorted(heard_us.values())[1 - records.majority]
         if is_any(duration, [turn.at_us - quorum_us]) and _is_reported(turn, own_duration):
