@@ -13,7 +13,8 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS
 from tests.audits.what_if.cases import LOOKAHEAD_US, Case, list_fault_lines, sample_case
 from tests.audits.what_if.direct_runs import DirectRuns, format_values
-from tests.audits.what_if.lanes import agrees, find_false_figures, list_different_bars, read_figures
+from tests.audits.what_if.labels import find_false_labels, read_chart
+from tests.audits.what_if.lanes import Lane, agrees, find_false_figures, list_different_bars, read_figures
 from tests.audits.what_if.raw_run import ELECTIONS, MEASURES, OUTAGE, SLOW, SUSPICIONS, TERM
 from tests.audits.what_if.sentences import find_false_clauses
 
@@ -23,14 +24,15 @@ NO_CHANGE = "a change that changes nothing shows nothing"
 IGNORED = "a detector setting does not affect Raft"
 LANES = "the lanes agree with their raw events"
 TABLE = "the lanes' figures are in the table"
-SENTENCE = "the sentence agrees with the lanes or the table"
+SENTENCE = "every clause of the sentence is true"
+LABELS = "every label of the lanes is true"
 CONSISTENT = "the lanes do not contradict the table"
 REAL = "the real values agree with the raw events"
 OUTSIDE = "a real run outside the reruns is noted"
 RECURS = "claimed effects recur in direct runs"
 SHOWN = "real effects are shown"
 WRITES = "the zones' medians agree with the raw history"
-RULES = (ANSWERED, NO_CHANGE, IGNORED, LANES, WRITES, TABLE, SENTENCE, CONSISTENT, REAL, OUTSIDE, RECURS, SHOWN)
+RULES = (ANSWERED, NO_CHANGE, IGNORED, LANES, WRITES, TABLE, SENTENCE, LABELS, CONSISTENT, REAL, OUTSIDE, RECURS, SHOWN)
 
 _RAFT_MEASURES = (ELECTIONS, TERM, OUTAGE)
 _LANE_MEASURES = (ELECTIONS, TERM, SUSPICIONS, OUTAGE, SLOW)
@@ -71,6 +73,13 @@ class Judge:
         self._direct = DirectRuns(case, answer.start_us - case.fault_start_us, answer.end_us - case.fault_start_us)
 
     def judge(self, answer):
+        judgement = self.judge_statements(answer)
+        if not self._case.changes_nothing:
+            self._judge_effects(answer, judgement)
+        return judgement
+
+    def judge_statements(self, answer):
+        """Judge by the rules that need no direct runs."""
         case = self._case
         upper = read_figures(answer.unchanged, *self._period_us)
         lower = read_figures(answer.changed, *self._period_us)
@@ -84,13 +93,13 @@ class Judge:
         if case.setup.zones:
             judgement.add(WRITES, self._find_false_medians(answer))
         judgement.add(TABLE, self._find_figures_outside_table(answer))
-        judgement.add(SENTENCE, find_false_clauses(answer, upper, lower))
-        judgement.add(CONSISTENT, _find_contradictions(answer, upper, lower))
         real = self._measure_real_run(answer)
+        lanes = [Lane(answer, seen, raw, case.real) for _, seen, raw, _ in self._list_lanes(answer)]
+        judgement.add(SENTENCE, find_false_clauses(answer, *lanes))
+        judgement.add(LABELS, _find_false_labels(answer, lanes))
+        judgement.add(CONSISTENT, _find_contradictions(answer, upper, lower))
         judgement.add(REAL, self._find_false_real_values(answer, real))
         judgement.add(OUTSIDE, _find_false_or_missing_notes(answer, real))
-        if not case.changes_nothing:
-            self._judge_effects(answer, judgement)
         return judgement
 
     def _find_differences(self, answer):
@@ -177,6 +186,11 @@ def _find_claimed_direction(answer, name):
     if measure is None or not measure.is_effect:
         return 0
     return 1 if mean(measure.changed) > mean(measure.original) else -1
+
+
+def _find_false_labels(answer, lanes):
+    for title, rows, lane in zip(("upper", "lower"), read_chart(answer), lanes, strict=True):
+        yield from (f"{title} lane: {error}" for error in find_false_labels(answer, rows, lane))
 
 
 def _has_note(answer, code, name):

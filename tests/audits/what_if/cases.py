@@ -47,6 +47,7 @@ class Case:
     Attributes:
         setting: The command that changes a setting, or "" if the question changes the fault.
         duration_ms: The fault's duration after the change, or 0 if it is dropped.
+        is_sparse: Whether the run lacks the steady writer, so that the reruns must add clients.
         live_end_us: For a re-enactment, the end of the real run, which plays the live one. Otherwise 0.
     """
 
@@ -55,6 +56,7 @@ class Case:
     setting: str
     duration_ms: int
     changes_nothing: bool
+    is_sparse: bool
     live_end_us: int
     _replays: dict = field(default_factory=dict)
 
@@ -168,4 +170,17 @@ def sample_case(seed, *, with_places=False):
         live_end_us = run.end_us
         # A re-enactment repeats no `expect` line. The last line stays, because it adds the steady writer.
         setup = replace(setup, script=(*(line for line in setup.script if " expect " not in line), setup.script[-1]))
-    return Case(setup, fault, setting, duration_ms, changes_nothing, live_end_us)
+    is_sparse = False
+    if seed % 6 == 4 and not setup.zones:
+        sparse = _remove_steady_writer(setup)
+        # With other random numbers, `crash leader` can find no leader.
+        is_sparse = len({event.id for event in RawRun(sparse).advance_to(run.end_us).find(FaultBegan)}) == len(
+            run.faults
+        )
+        setup = sparse if is_sparse else setup
+    return Case(setup, fault, setting, duration_ms, changes_nothing, is_sparse, live_end_us)
+
+
+def _remove_steady_writer(setup):
+    lines = [line for line in setup.script if " expect writes " not in line]
+    return replace(setup, script=(*lines, "at 60s expect leader within 1s"))

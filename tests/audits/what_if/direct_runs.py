@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from cluster.core.types import MS
 from cluster.telemetry.events import FaultBegan
 from tests.audits.what_if.cases import list_fault_lines, split_fault_line
-from tests.audits.what_if.raw_run import RawRun
+from tests.audits.what_if.raw_run import LAB_CLIENTS, RawRun
 
 _RUN_COUNTS = (12, 36)
 _SEEDS_MAX = 400  # a situation that fewer than 3% of the seeds reach is not judged
@@ -93,7 +93,7 @@ class DirectRuns:
         case = self._case
         situation = self._describe_situation(case.real, case.fault_start_us)
         for seed in range(_FIRST_SEED, _FIRST_SEED + _SEEDS_MAX):
-            setup = replace(case.setup, seed=seed)
+            setup = replace(case.setup, seed=seed, overrides=(f"before 1 {LAB_CLIENTS}",) if case.is_sparse else ())
             original = RawRun(setup).advance_to(self._at_ms * MS)
             while not original.list_election_times():  # regions have longer timeouts
                 original.advance_to(original.end_us + _SCRIPT_POLL_US)
@@ -112,15 +112,15 @@ class DirectRuns:
         nodes = []
         for node in self._case.setup.members:
             struck_by = sorted({fault.id for fault in faults if node in fault.targets})
-            is_named = node in script  # as in `expect n2 not suspected`
-            nodes.append((struck_by, node in leaders, is_named, self._case.setup.zones.zone_of(node)))
+            name = node if node in script else ""  # as in `expect n2 not suspected`
+            nodes.append((struck_by, node in leaders, name, self._case.setup.zones.zone_of(node)))
         return len({fault.id for fault in faults}), sorted(nodes)
 
     def _change(self, setup, fault_us):
         case = self._case
         if case.setting:
             at_us = fault_us - self._choose_setting_lead_us()
-            return replace(setup, overrides=(f"before 1 after {at_us // MS}ms {case.setting}",))
+            return replace(setup, overrides=(*setup.overrides, f"before 1 after {at_us // MS}ms {case.setting}"))
         script = list(setup.script)
         # Two faults can have equal lines, which are then interchangeable.
         index = script.index(self._line)
@@ -138,11 +138,16 @@ class DirectRuns:
             at_ms, _, duration_ms = split_fault_line(line)
             if at_ms < self._at_ms < at_ms + duration_ms + _RECOVERY_MS + _SETTING_LEAD_US // MS:
                 return MS
+        for line in self._case.setup.script:
+            _, time, verb, _ = line.split(" ", 3)
+            if verb in ("set", "rtt") and self._at_ms * MS - _SETTING_LEAD_US <= int(time.removesuffix("ms")) * MS:
+                return (self._at_ms - int(time.removesuffix("ms")) - 1) * MS  # or else that line could undo it
         return _SETTING_LEAD_US
 
     def _measure(self, run, fault_us):
         start_us, end_us = (fault_us + offset_us for offset_us in self._period_us)
-        return run.advance_to(end_us + _LOOKAHEAD_US).measure(start_us, end_us)
+        # The part of an outage before the period differs between seeds, and would hide an effect on the rest.
+        return run.advance_to(end_us + _LOOKAHEAD_US).measure(start_us, end_us, clips_outage=True)
 
 
 def _compute_p_value(original, changed, direction):

@@ -1,18 +1,67 @@
 """Reads the figures that a lane draws, and compares them with the raw events of the lane's branch."""
 
 from cluster.core.types import MS
-from tests.audits.what_if.outages import clip, total_us
+from cluster.telemetry.events import RoleReported
+from tests.audits.what_if.outages import clip, select_whole, total_us
 from tests.audits.what_if.raw_run import DETECTION, ELECTIONS, OUTAGE, SLOW, SUSPICIONS, TERM, TWO_LEADERS
+from tests.audits.what_if.sentences import is_printed_as
 
 # The product samples the roles every 5 ms, so a bar can begin or end that much too early.
-_SAMPLE_US = 5 * MS
+SAMPLE_US = 5 * MS
 # How far a figure may be from the truth. Counts and outages must be exact.
 _TOLERANCES = {
     SLOW: 20 * MS,  # a fifth of the shortest piece of slow time
-    TWO_LEADERS: 4 * _SAMPLE_US,  # both ends of two periods
+    TWO_LEADERS: 4 * SAMPLE_US,  # both ends of two periods
     DETECTION: MS,  # a re-enactment's clock separates simultaneous events by a microsecond each
 }
+_OLDER_MIN_US = 100 * MS  # a client that has just been added sends its first request within this time
 _BARS = ("fault", "leaders", "stale_leaders", "candidates", "pre_candidates", "client_outages", "slow", "suspicions")
+
+
+class Lane:
+    """One lane, with the truth that the sentence and the labels are checked against.
+
+    The raw run has no exact figure for every time. Those are taken from the lane's bars, which another rule checks.
+
+    Attributes:
+        outage_head_us: How long before the period an outage began, or 0.
+    """
+
+    def __init__(self, answer, seen, raw, real):
+        self.seen = seen
+        self.raw = raw
+        self._period_us = (answer.start_us, answer.end_us)
+        drawn = read_figures(seen, *self._period_us)
+        self.figures = drawn | raw.measure(*self._period_us) | {name: drawn[name] for name in (SLOW, TWO_LEADERS)}
+        outages = _list_pairs(seen.client_outages) if raw.zones else raw.find_outages_and_slow_time()[0]
+        self._outages = select_whole(outages, *self._period_us)
+        self.outage_count = len(self._outages)
+        self.outage_head_us = max([0, *(answer.start_us - start_us for start_us, _ in self._outages)])
+        self._real_outages = [] if raw.zones else real.find_outages_and_slow_time()[0]
+
+    def has_time(self, name, text):
+        """Return whether the text has this lane's figure, with "at least" if and only if it may be too low."""
+        if not is_printed_as(text, self.figures[name]):
+            return False
+        is_bound = text.startswith("at least")
+        periods = {OUTAGE: self._outages, TWO_LEADERS: _list_pairs(self.seen.stale_leaders)}.get(name, [])
+        if any(start_us < self._period_us[1] <= end_us for start_us, end_us in periods):
+            return is_bound
+        if name != OUTAGE or not periods or self._has_success_before(periods[0][0]):
+            return not is_bound
+        # The clients have just been added, so only the real run's own can show that the outage is older.
+        first_us = periods[0][0]
+        is_older = any(start_us + _OLDER_MIN_US < first_us < end_us for start_us, end_us in self._real_outages)
+        return is_bound or not is_older
+
+    def list_changes(self):
+        """List the raw changes of leadership and suspicion, and the start of each campaign, in the period."""
+        start_us, end_us = self._period_us
+        roles = [(each.at_us, each.node, each.role) for each in self.raw.find(RoleReported) if each.role != "follower"]
+        return [change for change in [*roles, *self.raw.list_suspicions()] if start_us <= change[0] < end_us]
+
+    def _has_success_before(self, at_us):
+        return any(line.kind == "ok" and line.at_us <= at_us for line in self.raw.list_history())
 
 
 def agrees(name, shown, true):
@@ -35,7 +84,7 @@ def read_figures(lane, start_us, end_us):
         ELECTIONS: sum(start_us <= at_us < end_us for at_us in lane.elected_at_us),
         TERM: max((bar.term for bar in bars if bar.start_us < end_us), default=0),
         SUSPICIONS: len(suspicions),
-        OUTAGE: total_us(_list_pairs(lane.client_outages), start_us, end_us),
+        OUTAGE: total_us(select_whole(_list_pairs(lane.client_outages), start_us, end_us), 0, end_us),
         SLOW: total_us(_list_pairs(lane.slow), start_us, end_us),
         TWO_LEADERS: total_us(_list_pairs(lane.stale_leaders), start_us, end_us),
     }
@@ -78,15 +127,15 @@ def find_false_figures(lane, raw, start_us, end_us):
 def _find_highest_lasting_term(spans, start_us, end_us):
     terms = [0]
     for span in spans:
-        if total_us([(span.start_us, span.end_us)], start_us, end_us) > 2 * _SAMPLE_US:
+        if total_us([(span.start_us, span.end_us)], start_us, end_us) > 2 * SAMPLE_US:
             terms += [term for role, term in span.roles.values() if role != "follower"]
     return max(terms)
 
 
 def _find_false_leader(lane, spans, start_us, end_us):
-    for at_us in range(start_us, end_us - _SAMPLE_US, _SAMPLE_US):
+    for at_us in range(start_us, end_us - SAMPLE_US, SAMPLE_US):
         drawn = [(bar.term, bar.node) for bar in lane.leaders if bar.start_us <= at_us < bar.end_us]
-        near = [span for span in spans if span.start_us - _SAMPLE_US <= at_us <= span.end_us + _SAMPLE_US]
+        near = [span for span in spans if span.start_us - SAMPLE_US <= at_us <= span.end_us + SAMPLE_US]
         true = [span.list_leaders()[-1:] for span in near]
         if drawn not in true:
             yield f"the leader at {at_us} is drawn as {drawn}, but is {true[0]}"

@@ -162,5 +162,11 @@ def clip(periods, start_us, end_us):
     return [(first_us, last_us) for first_us, last_us in parts if first_us < last_us]
 
 
+def select_whole(periods, start_us, end_us):
+    """Return the periods that reach between two times, each from its own start."""
+    parts = [(first_us, min(last_us, end_us)) for first_us, last_us in periods]
+    return [(first_us, last_us) for first_us, last_us in parts if max(first_us, start_us) < last_us]
+
+
 def total_us(periods, start_us, end_us):
     return sum(last_us - first_us for first_us, last_us in clip(periods, start_us, end_us))

@@ -8,7 +8,7 @@ from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.workload.clients import PROCESS_STEP
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged, RoleReported, SuspicionChanged
 from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
-from tests.audits.what_if.outages import find_outages_and_slow_time, total_us
+from tests.audits.what_if.outages import find_outages_and_slow_time, select_whole, total_us
 
 ELECTIONS = "elections"
 TERM = "highest_term"
@@ -19,6 +19,8 @@ TWO_LEADERS = "two_leaders_us"
 DETECTION = "first_suspicion_us"
 FAILED_CHECKS = "failed_checks"
 MEASURES = (ELECTIONS, TERM, SUSPICIONS, OUTAGE, SLOW, TWO_LEADERS, DETECTION, FAILED_CHECKS)
+
+LAB_CLIENTS = "lab clients"  # the override that adds them
 
 _SAFEGUARD_CHECKS = (PreVoteQuorum.name, CheckQuorum.name)  # the manual says that these do not count
 _STEPS_PER_CHECK = 20
@@ -43,6 +45,9 @@ class RawRun:
     def __init__(self, setup):
         self.events = []
         self.zones = setup.zones
+        # The manual says that only the added clients count, if there are any.
+        self._ignored_clients = setup.clients if any(LAB_CLIENTS in line for line in setup.overrides) else -1
+        self._candidate_terms = {}
         self._run = SteppedRun(setup, self.events.append)
 
     @property
@@ -53,8 +58,21 @@ class RawRun:
         """Simulate until this time, or until the final heal, after which the clients stop."""
         run = self._run
         while run.world.now <= at_us and not (run.is_finished or run.is_recovering):
-            run.advance(_STEPS_PER_CHECK)
+            run.advance(1 if self._candidate_terms else _STEPS_PER_CHECK)
+            self._report_repeated_candidacies()
         return self
+
+    def _report_repeated_candidacies(self):
+        """Add the event that a node omits when it starts another election as a candidate, from its state."""
+        world = self._run.world
+        known_terms = self._candidate_terms
+        self._candidate_terms = {}
+        for node, host in world.hosts.items():
+            raft = host.replica and host.replica.raft
+            if raft and raft.state.role == "candidate":
+                self._candidate_terms[node] = raft.term
+                if known_terms.get(node, raft.term) != raft.term:
+                    self.events.append(RoleReported(node, world.now, "candidate", raft.term, None, ""))
 
     def find(self, kind):
         return [event for event in self.events if isinstance(event, kind)]
@@ -66,8 +84,11 @@ class RawRun:
         """Return the (time, suspected node) of each new suspicion."""
         return [(event.at_us, event.subject) for event in self.find(SuspicionChanged) if event.is_suspected]
 
+    def list_history(self):
+        return [line for line in self.find(HistoryLine) if line.process % PROCESS_STEP > self._ignored_clients]
+
     def find_outages_and_slow_time(self):
-        return find_outages_and_slow_time(self.find(HistoryLine), self.end_us)
+        return find_outages_and_slow_time(self.list_history(), self.end_us)
 
     def list_spans(self):
         spans = []
@@ -87,18 +108,20 @@ class RawRun:
                     roles.pop(event.node, None)
         return [*spans, Span(since_us, self.end_us, roles, frozenset(paused))]
 
-    def measure(self, start_us, end_us):
+    def measure(self, start_us, end_us, *, clips_outage=False):
         """Return each measure of a period. `DETECTION` is missing if no suspicion began.
 
         With zones, so are `OUTAGE` and `SLOW`, because the audit does not know how to leave distance out of them.
+        An outage that began earlier counts from its own start, unless `clips_outage`.
         """
         outages, slow = self.find_outages_and_slow_time()
+        outages = select_whole(outages, start_us, end_us)
         suspected_us = [at_us for at_us, _ in self.list_suspicions() if start_us <= at_us < end_us]
         values = {
             ELECTIONS: sum(start_us <= at_us < end_us for at_us in self.list_election_times()),
             TERM: max(event.term for event in self.find(RoleReported) if event.at_us < end_us),
             SUSPICIONS: len(suspected_us),
-            OUTAGE: total_us(outages, start_us, end_us),
+            OUTAGE: total_us(outages, start_us if clips_outage else 0, end_us),
             SLOW: total_us(slow, start_us, end_us),
             TWO_LEADERS: total_us(self._list_stale_leaderships(), start_us, end_us),
             FAILED_CHECKS: sum(start_us <= at_us <= end_us for at_us in self._list_violation_times()),
