@@ -9,7 +9,9 @@ from cluster.sim.questions.measures import Measure
 from cluster.sim.questions.observation import Observation
 from cluster.sim.questions.zone_writes import ZoneWrites
 
-DIFFERS_FROM_LIVE: Final = "differs_from_live"  # the code of a note
+# The codes of the notes that change how an answer is drawn.
+DIFFERS_FROM_LIVE: Final = "differs_from_live"
+CLIENTS_ADDED: Final = "clients_added"
 
 
 class Note(msgspec.Struct, frozen=True):

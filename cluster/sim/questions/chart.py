@@ -26,12 +26,15 @@ _OLD_LEADER = "old leader"
 # An ordinary election has candidates, and even two leaders, for a moment. That does not deserve a lane.
 _OPTIONAL_LANES = (_OLD_LEADER, "candidate")
 _OPTIONAL_BAR_MIN_US: Micros = 150 * MS
+_CAMPAIGN_MIN_US: Micros = 15 * MS  # a shorter one is an ordinary election, which the leader's lane shows
 # If the screen is too low, these lanes go in this order, first those whose measure has no effect.
 _MINOR_LANES = {"slow": m.SLOW, "suspected": m.SUSPICIONS, "candidate": m.TERM, _OLD_LEADER: m.TWO_LEADERS}
 _ROWS_BESIDE_LANES = 3  # two headings and the axis
 _CLOSE_SHARE = 0.15  # of the chart; a shorter bar has no room for a label
 # Slow responses alternate with fast ones. Shorter breaks are drawn as part of the bar, but do not count.
 _SLOW_BREAK_MAX_US: Micros = 300 * MS
+# An outage begins with a request, so it often begins slightly before its fault. That is less than a cell.
+_EARLY_MIN_US: Micros = 50 * MS
 # Only leaders and outages get solid bars, because the other lanes share their colors with some terms.
 _SOLID = "+inverse"
 _BLANK = (" ", "")
@@ -97,8 +100,8 @@ def draw_chart(answer: Answer, width: int, height: int | None = None, *, is_fill
 def _describe_empty_lane(name: str, seen: Observation) -> str:
     if name == "suspected" and seen.suspicions:
         return "no one new"
-    if name == "candidate" and seen.elected_at_us:
-        return "only for a moment"  # between two samples
+    if name == "candidate" and (seen.candidates or seen.pre_candidates):
+        return "only for a moment"
     return "none"
 
 
@@ -144,18 +147,28 @@ def _list_lanes(seen: Observation, answer: Answer) -> dict[str, _Lane]:
     new_suspicions = [period for period in clip(seen.suspicions) if period.start_us >= answer.start_us]
     votes = clip(seen.candidates)
     campaigns = _group_overlapping(votes + clip(seen.pre_candidates))
+    candidate_bars = [_build_candidate_bar(group, votes) for group in campaigns]
     return {
         "also": _Lane(_build_other_fault_bars(clip(seen.other_faults), answer)),
         "leader": _Lane([_build_leader_bar(period) for period in clip(seen.leaders)]),
         _OLD_LEADER: _Lane([_build_leader_bar(period) for period in clip(seen.stale_leaders)]),
-        "candidate": _Lane([_build_candidate_bar(group, votes) for group in campaigns]),
+        "candidate": _Lane([bar for bar in candidate_bars if bar.end_us - bar.start_us >= _CAMPAIGN_MIN_US]),
         "outage": _Lane(
-            _build_plain_bars(clip(seen.client_outages), "bad", _SOLID), total(m.OUTAGE, seen.client_outages)
+            _build_plain_bars(clip(seen.client_outages), "bad", _SOLID),
+            total(m.OUTAGE, seen.client_outages) + _describe_early_outage(seen),
         ),
         "slow": _Lane(_build_plain_bars(slow, "warn"), total(m.SLOW, slow)),
         "suspected": _Lane([_build_suspicion_bar(group) for group in _group_overlapping(new_suspicions)]),
         "rumor": _Lane(_build_plain_bars(clip(seen.rumor), "accent"), total(m.RUMOR, seen.rumor)),
     }
+
+
+def _describe_early_outage(seen: Observation) -> str:
+    """Explain a figure that is longer than its bar, because the outage began before the chart does."""
+    if not seen.client_outages or seen.lacks_outage_start:
+        return ""
+    early_us = seen.start_us - seen.client_outages[0].start_us
+    return f", from -{format_duration(early_us)}" if early_us >= _EARLY_MIN_US else ""
 
 
 def _build_other_fault_bars(faults: list[Period], answer: Answer) -> list[_Bar]:
@@ -209,12 +222,39 @@ def _build_candidate_bar(group: list[Period], votes: list[Period]) -> _Bar:
         times_us[period.node] += period.end_us - period.start_us
     # Name the nodes that kept campaigning, and not those that only joined the election at the end.
     longest_us = max(times_us.values())
-    nodes = " ".join(sorted_by_number({node for node, time_us in times_us.items() if 2 * time_us >= longest_us}))
-    term = max(period.term for period in group)
-    labels = (f"{nodes}: pre-votes only, term stays {term}", f"{nodes}: pre-votes", nodes)
-    if any(period in votes for period in group):
-        labels = (f"{nodes}: term rises to {term}", f"{nodes} term {term}", nodes)
+    campaigns = [period for period in group if 2 * times_us[period.node] >= longest_us]
+    own_votes = [period for period in campaigns if period in votes]
+    labels = _label_votes(own_votes, campaigns) if own_votes else _label_pre_votes(campaigns)
     return _Bar(group[0].start_us, max(period.end_us for period in group), labels, "candidate")
+
+
+def _name_nodes(periods: list[Period]) -> str:
+    return " ".join(sorted_by_number({period.node for period in periods}))
+
+
+def _label_pre_votes(campaigns: list[Period]) -> tuple[str, ...]:
+    nodes = _name_nodes(campaigns)
+    labels = (f"{nodes}: pre-votes only", f"{nodes}: pre-votes", nodes)
+    terms = {period.term for period in campaigns}
+    if len(terms) > 1:
+        return labels
+    return (f"{nodes}: pre-votes only, term stays {terms.pop()}", *labels)
+
+
+def _label_votes(votes: list[Period], campaigns: list[Period]) -> tuple[str, ...]:
+    """Name the nodes that requested votes, with their own last terms. Both lists are in time order."""
+    nodes = _name_nodes(votes)
+    last_terms = {period.node: period.term for period in votes}
+    lowest = min(last_terms.values())
+    highest = max(last_terms.values())
+    terms = str(highest) if lowest == highest else f"{lowest}–{highest}"
+    pre_votes = [period for period in campaigns if period.node in last_terms and period.start_us < votes[0].start_us]
+    # "Term rises" over a long wait for pre-votes would suggest the failed elections that pre-vote prevents.
+    if _name_nodes(pre_votes) == nodes:
+        waited_us = votes[0].start_us - pre_votes[0].start_us
+        if waited_us >= max(_OPTIONAL_BAR_MIN_US, votes[-1].end_us - votes[0].start_us):
+            return (f"{nodes}: pre-votes, then term {terms}", nodes)
+    return (f"{nodes}: term rises to {terms}", f"{nodes} term {terms}", nodes)
 
 
 def _build_suspicion_bar(group: list[Period]) -> _Bar:
@@ -277,7 +317,7 @@ def _draw_label(cells: Row, bar: _Bar, start: int, end: int) -> bool:
         elif cells[end : end + size] == free:
             text = f" {label}"
             at = end
-        elif start >= size and cells[start - size : start] == free:
+        elif start >= size and all(cell == _BLANK for cell in cells[max(0, start - size - 1) : start]):
             text = f"{label} "
             at = start - size
         else:

@@ -31,6 +31,9 @@ NO_PROGRESS: Final = "without_writes_us"  # only in the JSON output
 
 # Stricter than the usual 0.05, because each question tests several measures.
 _P_VALUE_MAX = 0.01
+# A real effect whose sides overlap often ends below this with five to ten seeds, and below `_P_VALUE_MAX` with twice as
+# many. The second test raises the rate of false effects to at most twice `_P_VALUE_MAX`.
+_CLOSE_CALL_P_VALUE_MAX = 0.2
 # The observer samples the nodes, so a difference of a few samples may be an artifact, however often it recurs.
 _TIME_DIFFERENCE_MIN_US: Micros = 15 * MS
 # Nobody would notice a difference of less than a tenth, unless it is large in itself.
@@ -43,7 +46,7 @@ class Measure(msgspec.Struct, frozen=True):
 
     Attributes:
         original_unfinished, changed_unfinished: The reruns, by index, whose time is only a lower bound, because the
-            measured period outlasts the comparison.
+            measured period outlasts the comparison, or began before the clients did.
     """
 
     original: tuple[int, ...]
@@ -87,7 +90,9 @@ def measure(seen: Observation, end_us: Micros) -> dict[str, int]:
 
 
 def is_unfinished(seen: Observation, name: str, end_us: Micros) -> bool:
-    """Return whether a measured time outlasts `end_us`, and so is only a lower bound."""
+    """Return whether a measured time is only a lower bound, as it is if it outlasts `end_us`."""
+    if name == OUTAGE and seen.lacks_outage_start:
+        return True
     periods = {OUTAGE: seen.client_outages, RUMOR: seen.rumor, TWO_LEADERS: seen.stale_leaders}.get(name, [])
     return any(period.start_us < end_us <= period.end_us for period in periods)
 
@@ -106,6 +111,10 @@ def list_failed_checks(seen: Observation, end_us: Micros) -> list[str]:
     """List the checks that have failed by then, except those that only confirm that a safeguard is off."""
     failed = [name for name, at_us in seen.violations.items() if at_us <= end_us]
     return [name for name in failed if name not in CHECK_BY_SAFEGUARD.values()]
+
+
+def count_outages(seen: Observation, end_us: Micros) -> int:
+    return sum(outage.start_us < end_us for outage in seen.client_outages)
 
 
 def list_winners(seen: Observation, end_us: Micros) -> list[NodeId]:
@@ -129,16 +138,26 @@ def compare_sides(
         before = tuple(run[name] for run in runs[:count])
         after = tuple(run[name] for run in runs[count:])
         p_value = compute_p_value(before, after)
-        is_large = not is_time(name) or is_noticeable(sum(before) / count, sum(after) / count)
         measures[name] = Measure(
             original=before,
             changed=after,
             p_value=p_value,
-            is_effect=is_large and p_value < _P_VALUE_MAX,
+            is_effect=_is_large(name, before, after) and p_value < _P_VALUE_MAX,
             original_unfinished=_list_unfinished(original, name, end_us),
             changed_unfinished=_list_unfinished(changed, name, end_us),
         )
     return measures
+
+
+def _is_large(name: str, before: Sequence[int], after: Sequence[int]) -> bool:
+    return not is_time(name) or is_noticeable(sum(before) / len(before), sum(after) / len(after))
+
+
+def is_close_call(name: str, measure: Measure) -> bool:
+    """Return whether a difference that is no effect may well become one with more seeds."""
+    if name == NO_PROGRESS or not _is_large(name, measure.original, measure.changed):
+        return False
+    return _P_VALUE_MAX <= measure.p_value < _CLOSE_CALL_P_VALUE_MAX
 
 
 def compare_zones(

@@ -7,7 +7,7 @@ from typing import Final
 
 from cluster.core.types import MS, Micros
 from cluster.sim.questions import measures as m
-from cluster.sim.questions.answer import DIFFERS_FROM_LIVE, Note
+from cluster.sim.questions.answer import CLIENTS_ADDED, DIFFERS_FROM_LIVE, Note
 from cluster.sim.questions.measures import Measure
 from cluster.sim.questions.observation import Observation
 from cluster.sim.questions.pair import Pair, has_unequal_faults, list_chance_differences, list_missing_effects
@@ -55,7 +55,7 @@ def list_notes(
     if is_moved(question):
         text = "Live, this fault began earlier. To ask about its start, select it on the faults screen."
         yield Note("fault_moved", text, is_warning=True)
-    yield from _compare_with_real_run(pairs, shown, real)
+    yield from _compare_with_real_run(question, pairs, shown, real)
     if names := list_chance_differences(measures, shown):
         text = f"The two lanes' {_list_nouns(names)} differ, but that may be chance."
         yield from (Note("lanes_differ_by_chance", text, name, is_warning=True) for name in names)
@@ -71,14 +71,14 @@ def list_notes(
     yield from _name_leader_zones(question, pairs)
     yield from _name_failed_checks(pairs, real, shortest.end_us)
     yield from _explain_late_recovery(pairs[shown])
-    yield from _describe_conditions(question, pairs[shown], real)
+    yield from _describe_conditions(question, pairs, shown, real)
 
 
 def _list_nouns(names: Sequence[str]) -> str:
     return join_words(list(dict.fromkeys(_NOUNS[name] for name in names)))
 
 
-def _compare_with_real_run(pairs: Sequence[Pair], shown: int, real: RealRun) -> Iterator[Note]:
+def _compare_with_real_run(question: Question, pairs: Sequence[Pair], shown: int, real: RealRun) -> Iterator[Note]:
     """Say where the real run lies outside the unchanged reruns, or differs from the one that is drawn."""
     subject = "The live run" if real.is_live else "This run"
     reruns = [m.measure(original, real.end_us) for original, _ in pairs]
@@ -101,16 +101,22 @@ def _compare_with_real_run(pairs: Sequence[Pair], shown: int, real: RealRun) -> 
         where = "Live" if real.is_live else "In this run"
         yield Note("other_winner", f"{where}, {real.winners[0]} won. Chance picks the winner of each rerun.")
 
-    # Another election explains another outage.
-    if m.OUTAGE in real.values and not is_outside:
+    # Another election explains another outage, and so do other clients.
+    if not is_outside and not question.adds_clients and _has_other_outage(pairs, real):
         real_us = real.values[m.OUTAGE]
-        lengths_us = [rerun[m.OUTAGE] for rerun in reruns]
-        tolerance_us = _OUTAGE_TOLERANCE_US + _OUTAGE_TOLERANCE_SHARE * real_us
-        is_short = real_us < min(lengths_us) - tolerance_us and m.OUTAGE not in real.unfinished
-        if is_short or real_us > max(lengths_us) + tolerance_us:
-            event = f"an outage of {format_duration(real_us)}" if real_us else "no outage"
-            text = f"{subject} had {event}, unlike every rerun of it."
-            yield Note("real_run_outside", text, m.OUTAGE, is_warning=True)
+        event = f"an outage of {format_duration(real_us)}" if real_us else "no outage"
+        yield Note("real_run_outside", f"{subject} had {event}, unlike every rerun of it.", m.OUTAGE, is_warning=True)
+
+
+def _has_other_outage(pairs: Sequence[Pair], real: RealRun) -> bool:
+    """Return whether the real run's outage is clearly shorter or longer than that of every unchanged rerun."""
+    real_us = real.values.get(m.OUTAGE)
+    if real_us is None:
+        return False
+    lengths_us = [m.measure(original, real.end_us)[m.OUTAGE] for original, _ in pairs]
+    tolerance_us = _OUTAGE_TOLERANCE_US + _OUTAGE_TOLERANCE_SHARE * real_us
+    is_short = real_us < min(lengths_us) - tolerance_us and m.OUTAGE not in real.unfinished
+    return is_short or real_us > max(lengths_us) + tolerance_us
 
 
 def _name_leader_zones(question: Question, pairs: Sequence[Pair]) -> Iterator[Note]:
@@ -142,7 +148,8 @@ def _explain_late_recovery(pair: Pair) -> Iterator[Note]:
                     return
 
 
-def _describe_conditions(question: Question, pair: Pair, real: RealRun) -> Iterator[Note]:
+def _describe_conditions(question: Question, pairs: Sequence[Pair], shown: int, real: RealRun) -> Iterator[Note]:
+    pair = pairs[shown]
     if real.end_us < min(seen.end_us for seen in pair):
         subject = "The live run is known" if real.is_live else "This run lasts"
         yield Note("real_run_is_shorter", f"{subject} only up to +{format_duration(real.end_us - question.start_us)}.")
@@ -156,6 +163,8 @@ def _describe_conditions(question: Question, pair: Pair, real: RealRun) -> Itera
     elif question.fault is not None and question.fault.kind == "crash" and question.changes_duration:
         yield Note("startup_omitted", "A real crash lasts a little longer, until the node has started again.")
     if question.adds_clients:
-        yield Note("clients_added", "This run's clients are mostly idle, so the reruns add steady ones.")
+        yield Note(CLIENTS_ADDED, "This run's clients are mostly idle, so the reruns add steady ones.")
+        if _has_other_outage(pairs, real):
+            yield Note("idle_clients_differ", "Idle clients can miss an outage, or see a longer one.", m.OUTAGE)
     elif not any(seen.requests for seen in pair):
         yield Note("no_requests", "The clients are stopped, so they cannot notice an outage.", m.OUTAGE)

@@ -7,17 +7,17 @@ to its heartbeat.
 Invariant: observing does not change the run.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 import msgspec
 from msgspec.structs import replace
 
-from cluster.check.availability import IDLE_US
+from cluster.check.availability import IDLE_US, OUTAGE_MIN_US
 from cluster.check.outages import OutageMeter
 from cluster.check.zone_meter import ZoneMeter
 from cluster.core.errors import UsageError
 from cluster.core.raft.machine import Raft
-from cluster.core.types import MS, Micros, NodeId, Role
+from cluster.core.types import MS, SECOND, Micros, NodeId, Role
 from cluster.sim.environment import sample_environment
 from cluster.sim.questions.faults import format_fault, is_new_fault
 from cluster.sim.questions.question import Question
@@ -34,12 +34,15 @@ from cluster.telemetry.events import (
     RumourLearned,
     SuspicionChanged,
 )
-from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 
 _SAMPLE_INTERVAL_US: Micros = 5 * MS
 # One run may take about two CPU seconds. That is about a minute of five nodes.
 _STEPS_MAX = 60_000
+_RECOVERY_MAX_US: Micros = 2 * SECOND  # an outage outlasts its fault by an election and a client's timeout
+_LOOKAHEAD_MAX_US: Micros = 2 * SECOND  # enough for the longest undecided gap, and for the write after it
+_LOOKAHEAD_STEPS = 20  # between two checks; that is about 20 ms
 RUN_ENDS = "the run ends"
 
 
@@ -64,7 +67,9 @@ class Observation(msgspec.Struct, kw_only=True):
         leaders: The leader of the highest term, even while it is paused.
         stale_leaders: Running nodes that still act as leaders of an older term.
         candidates, pre_candidates: The nodes that request votes, and those that request pre-votes.
-        client_outages, slow: When no request succeeded, and when requests succeeded late.
+        client_outages: When no request succeeded. The first can begin before `start_us`.
+        lacks_outage_start: Whether the first may be older than the clients that measured it.
+        slow: When requests succeeded late.
         outages: When no leader made progress.
         requests: The number of requests that the clients sent.
         timeouts: The moments at which a request to `node` timed out.
@@ -87,6 +92,7 @@ class Observation(msgspec.Struct, kw_only=True):
     candidates: list[Period] = []
     pre_candidates: list[Period] = []
     client_outages: list[Period] = []
+    lacks_outage_start: bool = False
     slow: list[Period] = []
     outages: list[Period] = []
     requests: int = 0
@@ -107,18 +113,21 @@ class Observer:
         self._seen = Observation(start_us=question.start_us, end_us=question.end_us, stop_reason=question.stop_reason)
         self._open_suspicions: dict[tuple[NodeId, NodeId], Period] = {}
         self._open_faults: dict[int, Period] = {}
+        self._open_campaigns: dict[NodeId, Period] = {}
         self._zone_meter = ZoneMeter(find_client_number)
         self._meter = OutageMeter(self._zone_meter.predict_latency_us)
         self._write_timer = WriteTimer(question.start_us, question.writes_until_us)
-        # The rare successes of idle clients would cut an outage of the added ones into pieces, at random.
-        has_added_clients = question.adds_clients or adds_lab_clients(question.setup.overrides)
-        self._ignored_clients = sample_environment(question.setup).clients if has_added_clients else -1
+        self._first_success_us: Micros | None = None
+        self._ignored_clients = -1
+        if adds_lab_clients(question.earlier):
+            self._ignore_own_clients()
         self._rumor_start: RumourLearned | None = None
         self._informed: set[NodeId] = set()  # the nodes that know that rumor
         self._stopped: set[NodeId] = set()  # the nodes that are down
         self._progress: dict[int, tuple[int, Micros]] = {}  # by term: the commit index and the last quorum contact
         self._progress_us = question.start_us
         self._sampled_us = question.start_us
+        self._is_past_end = False
         # Without pre-vote, for example, a check fails long before the consequences appear.
         setup = replace(question.setup, overrides=question.earlier, keep_going=True)
         self._run = SteppedRun(setup, self._on_event)
@@ -129,15 +138,19 @@ class Observer:
                 "ask about an earlier fault, or raise --steps"
             )
 
-    def observe(self, overrides: Iterable[str]) -> Observation:
+    def observe(self, overrides: Sequence[str]) -> Observation:
         run = self._run
         world = run.world
         seen = self._seen
+        if adds_lab_clients(overrides):
+            self._ignore_own_clients()
         run.add_overrides(overrides)
+        self._follow_candidates()
         self._sample(seen.start_us)
         while world.now < seen.end_us:
             run.advance(1)
             seen.steps += 1
+            self._follow_candidates()
             if run.is_recovering or run.is_finished:
                 self._stop(self._sampled_us, RUN_ENDS)
             elif seen.steps == _STEPS_MAX:
@@ -150,13 +163,33 @@ class Observer:
             if until_us > self._sampled_us and world.now < seen.end_us:
                 self._sample(until_us)
         self._record_progress(seen.end_us)
-        self._record_service()
+        seen.candidates = _clip_campaigns(seen.candidates, seen)
+        seen.pre_candidates = _clip_campaigns(seen.pre_candidates, seen)
         seen.suspicions = [period for period in seen.suspicions if period.end_us > seen.start_us]
         seen.other_faults = [period for period in seen.other_faults if period.end_us >= seen.start_us]
         for step, violation in run.violations:
             if step > self._question.fork_step and violation.at_us >= seen.start_us:
                 seen.violations[violation.check_name] = violation.at_us
+        self._decide_last_gap()
+        self._record_service()
         return seen
+
+    def _decide_last_gap(self) -> None:
+        """Simulate past the end until it is known whether a gap in the period is an outage, slowness or neither."""
+        run = self._run
+        self._is_past_end = True
+        end_us = self._seen.end_us
+        while not (run.is_recovering or run.is_finished) and run.world.now < end_us + _LOOKAHEAD_MAX_US:
+            is_decided = self._meter.find_decided_us(run.world.now) >= end_us
+            if is_decided and run.world.now > end_us + OUTAGE_MIN_US:
+                return
+            run.advance(_LOOKAHEAD_STEPS)
+
+    def _ignore_own_clients(self) -> None:
+        """Measure only the added clients. The rare successes of idle ones would cut an outage into random pieces."""
+        self._ignored_clients = sample_environment(self._question.setup).clients
+        self._meter = OutageMeter(self._zone_meter.predict_latency_us)
+        self._first_success_us = None
 
     def _record_service(self) -> None:
         seen = self._seen
@@ -164,9 +197,17 @@ class Observer:
         outages = list(service.outages)
         if service.is_down and seen.end_us - outages[-1].end_us < IDLE_US:
             outages[-1] = outages[-1]._replace(end_us=seen.end_us)  # the clients have not stopped trying
-        seen.client_outages = clip_periods(outages, seen.start_us, seen.end_us)
+        seen.client_outages = select_outages(outages, seen.start_us, seen.end_us)
+        seen.lacks_outage_start = bool(seen.client_outages) and self._may_be_older(seen.client_outages[0])
         seen.slow = clip_periods(service.slow_periods, seen.start_us, seen.end_us)
         seen.write_us = self._write_timer.find_medians()
+
+    def _may_be_older(self, outage: Period) -> bool:
+        """Return whether clients were added into this outage, which an earlier fault may have started."""
+        if self._first_success_us is not None and self._first_success_us <= outage.start_us:
+            return False
+        earlier = [fault for fault in self._seen.other_faults if fault.start_us < outage.start_us]
+        return any(outage.start_us - fault.end_us < _RECOVERY_MAX_US for fault in earlier)
 
     def _stop(self, at_us: Micros, reason: str) -> None:
         if at_us < self._seen.end_us:
@@ -179,14 +220,12 @@ class Observer:
             self._on_request(event)
             return
         self._zone_meter.handle_event(event)
+        if self._is_past_end:
+            return
         if isinstance(event, FaultBegan | FaultEnded):
             self._on_fault(event)
         elif isinstance(event, RoleReported):
-            if event.at_us < seen.start_us:
-                seen.first_term = max(seen.first_term, event.term)
-            elif event.role == Role.LEADER:
-                seen.elected_at_us.append(event.at_us)
-                seen.winners.append(event.node)
+            self._on_role(event)
         elif isinstance(event, SuspicionChanged):
             self._end_suspicion(event.node, event.subject, event.at_us)
             if event.is_suspected:
@@ -198,13 +237,41 @@ class Observer:
         elif isinstance(event, ProcessChanged):
             self._on_process(event)
 
+    def _on_role(self, event: RoleReported) -> None:
+        seen = self._seen
+        # A campaign is not sampled, because most of them begin and end between two samples.
+        self._end_campaign(event.node, event.at_us)
+        if event.role in (Role.CANDIDATE, Role.PRECANDIDATE):
+            period = Period(event.at_us, seen.end_us, event.node, event.term)
+            self._open_campaigns[event.node] = period
+            (seen.candidates if event.role == Role.CANDIDATE else seen.pre_candidates).append(period)
+        if event.at_us < seen.start_us:
+            seen.first_term = max(seen.first_term, event.term)
+        elif event.role == Role.LEADER:
+            seen.elected_at_us.append(event.at_us)
+            seen.winners.append(event.node)
+
+    def _follow_candidates(self) -> None:
+        """Notice a candidate that has started another election. It reports nothing then, because its role stays."""
+        world = self._run.world
+        for node, period in list(self._open_campaigns.items()):
+            replica = world.hosts[node].replica
+            if replica is not None and replica.raft.state.role is Role.CANDIDATE and replica.raft.term != period.term:
+                self._on_role(RoleReported(node, world.now, Role.CANDIDATE, replica.raft.term, None, ""))
+
+    def _end_campaign(self, node: NodeId, at_us: Micros) -> None:
+        if period := self._open_campaigns.pop(node, None):
+            period.end_us = at_us
+
     def _on_request(self, line: HistoryLine) -> None:
         if line.process % PROCESS_STEP <= self._ignored_clients:
             return
         self._meter.feed(line)
         self._zone_meter.feed(line)
         self._write_timer.feed(line, self._run.world.zones)
-        if line.at_us < self._seen.start_us:
+        if self._first_success_us is None and (line.kind == "ok" or line.error == NOT_SWAPPED):
+            self._first_success_us = line.at_us
+        if line.at_us < self._seen.start_us or self._is_past_end:
             return
         if line.kind == "invoke":
             self._seen.requests += 1
@@ -229,6 +296,7 @@ class Observer:
             self._stopped.discard(event.node)
             return
         self._stopped.add(event.node)
+        self._end_campaign(event.node, event.at_us)
         self._informed.discard(event.node)
         self._end_rumor_if_spread(event.at_us)
         for _, subject in list(self._open_suspicions):
@@ -260,22 +328,16 @@ class Observer:
             period.end_us = at_us
 
     def _sample(self, until_us: Micros) -> None:
-        """Record the nodes' current roles for the time from the previous sample to `until_us`."""
+        """Record the current leaders for the time from the previous sample to `until_us`."""
         seen = self._seen
         leaders = []
         for host in self._run.world.hosts.values():
             raft = host.replica.raft if host.replica is not None else None
-            if raft is None or raft.state.role is Role.FOLLOWER:
+            if raft is None or raft.state.role is not Role.LEADER:
                 continue
-            period = Period(self._sampled_us, until_us, host.node, raft.term)
-            if raft.state.role is Role.LEADER:
-                leaders.append(period)
-                if not host.paused:
-                    self._check_progress(raft, host.node_time_us())
-            elif raft.state.role is Role.CANDIDATE:
-                _extend(seen.candidates, period)
-            elif raft.state.role is Role.PRECANDIDATE:
-                _extend(seen.pre_candidates, period)
+            leaders.append(Period(self._sampled_us, until_us, host.node, raft.term))
+            if not host.paused:
+                self._check_progress(raft, host.node_time_us())
         leaders.sort(key=lambda period: period.term)
         if leaders:
             _extend(seen.leaders, leaders.pop())
@@ -303,6 +365,16 @@ def clip_periods(periods: Iterable[tuple[Micros, Micros]], start_us: Micros, end
     """Return the parts of the periods between two times."""
     parts = [Period(max(begin_us, start_us), min(until_us, end_us)) for begin_us, until_us in periods]
     return [part for part in parts if part.start_us < part.end_us]
+
+
+def select_outages(outages: Iterable[tuple[Micros, Micros]], start_us: Micros, end_us: Micros) -> list[Period]:
+    """Return the outages that reach between two times. Each keeps its own start, as on the faults screen."""
+    return clip_periods([outage for outage in outages if outage[1] > start_us], 0, end_us)
+
+
+def _clip_campaigns(campaigns: list[Period], seen: Observation) -> list[Period]:
+    shown = [period for period in campaigns if period.end_us > seen.start_us and period.start_us < seen.end_us]
+    return [replace(period, start_us=max(period.start_us, seen.start_us)) for period in shown]
 
 
 def _extend(periods: list[Period], new: Period) -> None:

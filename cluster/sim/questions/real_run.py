@@ -4,7 +4,7 @@ from typing import Final, NamedTuple
 
 from cluster.core.types import MS, Micros, NodeId
 from cluster.sim.questions import measures as m
-from cluster.sim.questions.observation import Observation, Period, clip_periods
+from cluster.sim.questions.observation import Observation, Period, clip_periods, select_outages
 from cluster.sim.questions.question import Question
 from cluster.sim.questions.zone_writes import Median
 from cluster.sim.reenactment_plan import LiveOutcome
@@ -40,13 +40,11 @@ def find_real_run(question: Question, actual: Observation, end_us: Micros) -> Re
         seen = _observe_live_run(live, question.start_us, min(end_us, plan.steered_until_us))
         unknown = [m.TWO_LEADERS, m.VIOLATIONS]
         is_too_early = seen.end_us < min(end_us, question.start_us + _REPORT_DELAY_US) and not seen.client_outages
-        knows_outages = live.outages is not None and not is_too_early
+        if live.outages is None or is_too_early:
+            unknown += [m.OUTAGE, m.SLOW]
     else:
         seen = actual
         unknown = []
-        knows_outages = not question.adds_clients  # the reruns' clients would have seen something else
-    if not knows_outages:
-        unknown += [m.OUTAGE, m.SLOW]
 
     end_us = min(end_us, seen.end_us)
     values = {name: value for name, value in m.measure(seen, end_us).items() if name not in (*unknown, m.NO_PROGRESS)}
@@ -87,6 +85,6 @@ def _observe_live_run(live: LiveOutcome, start_us: Micros, end_us: Micros) -> Ob
         winners=[node for at_us, node in live.elections if at_us >= start_us],
         candidates=[Period(at_us, end_us, term=term) for at_us, term in live.terms],
         suspicions=[Period(at_us, end_us) for at_us in live.suspected_at_us],
-        client_outages=clip_periods(live.outages or (), start_us, end_us),
+        client_outages=select_outages(live.outages or (), start_us, end_us),
         slow=clip_periods(live.slow_periods, start_us, end_us),
     )

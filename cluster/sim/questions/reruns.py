@@ -11,7 +11,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.debugger.debug_commands import QUESTION_SEEDS_MIN
 from cluster.sim.questions.answer import Answer
-from cluster.sim.questions.measures import compare_sides, compare_zones
+from cluster.sim.questions.measures import compare_sides, compare_zones, is_close_call
 from cluster.sim.questions.notes import list_notes
 from cluster.sim.questions.observation import Observation, Observer
 from cluster.sim.questions.pair import choose_pair
@@ -21,7 +21,8 @@ from cluster.sim.questions.sentence import build_sentence
 from cluster.sim.scripting.overrides import AddLabClients, Prolong, Reseed
 from cluster.text.durations import format_duration
 
-# All reruns together get about two CPU seconds. The budget is in steps, so that every machine gives the same answer.
+# All reruns together get about two CPU seconds, and twice that for a close call. The budget is in steps, so that every
+# machine gives the same answer.
 _STEPS_BUDGET = 55_000
 _DEFAULT_SEEDS_MAX = 10
 
@@ -38,15 +39,23 @@ def answer_question(
     actual = observe([line for line in question.setup.overrides if line not in question.earlier])
     original: list[Observation] = []
     changed: list[Observation] = []
-    seeds = question.seeds or _choose_seed_count(actual)
-    while len(changed) < seeds:
+
+    def add_pair(seeds: int) -> None:
         shared = _list_shared_overrides(question, len(changed))
         on_progress(2 * len(changed), 2 * seeds)
         original.append(observe(shared))
         on_progress(2 * len(changed) + 1, 2 * seeds)
         changed.append(observe([*shared, question.change]))
         _check_change_is_reached(question, min(original[-1], changed[-1], key=_get_end))
+
+    seeds = question.seeds or _choose_seed_count(actual)
+    while len(changed) < seeds:
+        add_pair(seeds)
         seeds = question.seeds or min(seeds, _choose_seed_count(original[0]), _choose_seed_count(changed[0]))
+    if not question.seeds and _needs_more_seeds(original, changed):
+        seeds *= 2
+        while len(changed) < seeds:
+            add_pair(seeds)
 
     shortest = min([*original, *changed], key=_get_end)
     measures = compare_sides(original, changed, shortest.end_us)
@@ -106,6 +115,12 @@ def _check_change_is_reached(question: Question, seen: Observation) -> None:
 def _choose_seed_count(seen: Observation) -> int:
     affordable = _STEPS_BUDGET // (2 * max(1, seen.steps))
     return max(QUESTION_SEEDS_MIN, min(affordable, _DEFAULT_SEEDS_MAX))
+
+
+def _needs_more_seeds(original: Sequence[Observation], changed: Sequence[Observation]) -> bool:
+    end_us = min(map(_get_end, [*original, *changed]))
+    measures = compare_sides(original, changed, end_us)
+    return any(is_close_call(name, measure) for name, measure in measures.items())
 
 
 def _list_shared_overrides(question: Question, index: int) -> list[str]:

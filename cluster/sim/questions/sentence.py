@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from cluster.core.types import Micros
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.measures import Measure, count_runs, median
-from cluster.sim.questions.observation import Observation
+from cluster.sim.questions.observation import Observation, Period
 from cluster.sim.questions.pair import Pair, shows_effect
-from cluster.sim.questions.zone_writes import ZoneWrites, find_typical, format_medians
+from cluster.sim.questions.zone_writes import ZoneWrites, format_medians
 from cluster.telemetry.display.check_names import display_check
 from cluster.text.durations import format_duration
 from cluster.text.phrases import join_words
@@ -21,7 +21,7 @@ _CLAUSES_MAX = 3  # fits three lines of 80 columns; the table below the sentence
 # For each time: the words before it, the words if it occurs in some reruns, and the clause if it occurs in none.
 _TIME_PHRASES = {
     m.RUMOR: ("the rumor reaches every node after", "", ""),
-    m.OUTAGE: ("the outage lasts", "there is an outage", "there is no outage"),
+    m.OUTAGE: ("the outage lasts", "there is an outage", "the outage disappears"),
     m.SLOW: ("responses are slow for", "responses are slow", "no response is slow"),
     m.DETECTION: ("the first suspicion comes after", "", ""),
     m.TWO_LEADERS: ("two nodes act as leader for", "two nodes act as leader", "there are never two leaders"),
@@ -74,6 +74,10 @@ def _list_clauses(
         names.insert(0, m.ELECTIONS)
     if m.TERM in names and measures[m.TERM].is_higher:
         names.insert(0, names.pop())  # failed elections are the cause of the other effects
+    elected = measures[m.ELECTIONS]
+    if m.ELECTIONS in names and not elected.is_effect and count_runs(elected.original) != count_runs(elected.changed):
+        names.remove(m.ELECTIONS)
+        names.append(m.ELECTIONS)  # "which may be chance" must not seem to cover the effects
     if m.TERM in names and not has_elections:
         elections = "no leader is elected"  # "no election" would contradict the failed ones
 
@@ -85,8 +89,9 @@ def _list_clauses(
             checks = sorted({check for seen in changed for check in m.list_failed_checks(seen, end_us)})
             clauses.append(_describe_violations(measures[name], checks))
         else:
-            clauses.append(_describe_effect(name, measures[name], shown))
-    has_both = names[:2] == [m.ELECTIONS, m.OUTAGE] and (m.ELECTIONS in effects or not has_elections)
+            clauses.append(_describe_effect(name, measures[name], shown, m.count_outages(changed[shown], end_us)))
+    # A "still" before the election would also cover the outage, so they share a clause only if both disappear.
+    has_both = names[:2] == [m.ELECTIONS, m.OUTAGE] and m.ELECTIONS in effects
     if has_both and not any(measures[m.ELECTIONS].changed + measures[m.OUTAGE].changed):
         clauses[:2] = [f"{elections} and no outage"]
     return clauses
@@ -96,7 +101,7 @@ def _describe_writes(zones: Sequence[ZoneWrites]) -> str:
     """Return a clause with each zone's median write latency, or "" if the change affects none and moves no clients."""
     if not any(zone.is_effect or bool(zone.original) != bool(zone.changed) for zone in zones):
         return ""
-    unserved = [zone.zone for zone in zones if zone.changed and find_typical(zone.changed) is None]
+    unserved = [zone.zone for zone in zones if set(zone.changed) == {None}]
     times = [_describe_zone(zone) for zone in zones if zone.changed and zone.zone not in unserved]
     clauses = [f"clients in {join_words(unserved)} get no service"] if unserved else []
     if times:
@@ -116,10 +121,14 @@ def _describe_sameness(measures: dict[str, Measure], pairs: Sequence[Pair], zone
         return "nothing clearly changes"
     if any(measure.original != measure.changed for name, measure in measures.items() if name != m.NO_PROGRESS):
         return "nothing clearly changes"
-    # The table counts suspicions, but the chart also shows how long they last.
-    if any(before.suspicions != after.suspicions for before, after in pairs):
+    if any(_list_untabulated(before) != _list_untabulated(after) for before, after in pairs):
         return "no figure in the table changes"
     return "nothing changes"
+
+
+def _list_untabulated(seen: Observation) -> list[list[Period]]:
+    """List the bars that the table at most counts, although the chart also shows their nodes and lengths."""
+    return [seen.leaders, seen.candidates, seen.pre_candidates, seen.suspicions]
 
 
 def _describe_unchanged_subject(measures: dict[str, Measure], shown: int, elections: str) -> str:
@@ -178,12 +187,12 @@ def _elects_only_after_fault(seen: Observation) -> bool:
     return all(at_us >= seen.fault[0].end_us for at_us in seen.elected_at_us)
 
 
-def _describe_effect(name: str, measure: Measure, shown: int) -> str:
+def _describe_effect(name: str, measure: Measure, shown: int, outage_count: int) -> str:
     if name == m.TERM:
         return _describe_term(measure, shown)
     if name == m.SUSPICIONS:
         return _describe_suspicions(measure)
-    return _describe_time(name, measure, shown)
+    return _describe_time(name, measure, shown, outage_count)
 
 
 def _describe_violations(violations: Measure, checks: Sequence[str]) -> str:
@@ -214,7 +223,8 @@ def _describe_suspicions(suspicions: Measure) -> str:
     return f"a node becomes suspected {_format_runs(suspicions)}"
 
 
-def _describe_time(name: str, measure: Measure, shown: int) -> str:
+def _describe_time(name: str, measure: Measure, shown: int, outage_count: int) -> str:
+    """`outage_count` is that of the lower lane."""
     lasts, happens, never = _TIME_PHRASES[name]
     if never and not any(measure.changed):
         return never
@@ -231,6 +241,11 @@ def _describe_time(name: str, measure: Measure, shown: int) -> str:
         after = format_duration(median(measure.changed))
         return f"{lasts} {after} instead of {format_duration(median(measure.original))} (medians of the reruns)"
     after = _format_time(after_us, is_unfinished=shown in measure.changed_unfinished)
+    clause = f"{lasts} {after}"
+    if name == m.OUTAGE and outage_count > 1:
+        clause = f"{outage_count} outages last {after} in all"
+    elif name == m.OUTAGE and not before_us:
+        clause = f"there is an outage of {after}"
     if not before_us:
-        return f"there is an outage of {after}" if name == m.OUTAGE else f"{lasts} {after}"
-    return f"{lasts} {after} instead of {_format_time(before_us, is_unfinished=shown in measure.original_unfinished)}"
+        return clause
+    return f"{clause} instead of {_format_time(before_us, is_unfinished=shown in measure.original_unfinished)}"

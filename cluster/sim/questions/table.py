@@ -6,7 +6,7 @@ For something that happens or not, each rerun is a dot, which is filled if it ha
 from collections.abc import Sequence
 
 from cluster.sim.questions import measures as m
-from cluster.sim.questions.answer import Answer
+from cluster.sim.questions.answer import CLIENTS_ADDED, Answer
 from cluster.sim.questions.measures import Measure
 from cluster.sim.questions.zone_writes import ZoneWrites, format_medians
 from cluster.text.durations import format_duration
@@ -90,6 +90,9 @@ def _list_cells(name: str, answer: Answer) -> list[str]:
         cells = [happened, _draw_dots(measure.original), _draw_dots(measure.changed)]
     if real == 0 and answer.real_end_us < answer.end_us:
         cells[0] = "not yet"
+    has_idle_clients = any(note.code == CLIENTS_ADDED for note in answer.notes)
+    if real == 0 and name in (m.OUTAGE, m.SLOW) and has_idle_clients and any(measure.original):
+        cells[0] = "not seen"  # they may have sent no request at that time
     return [f"  {label}", *cells, _judge(measure, cells[1], cells[2])]
 
 

@@ -8,6 +8,7 @@ from cluster.sim.questions.observation import Observation, Period
 from cluster.sim.questions.pair import choose_pair, list_chance_differences
 from cluster.sim.questions.real_run import RealRun
 from cluster.sim.questions.sentence import build_sentence
+from cluster.sim.questions.zone_writes import ZoneWrites
 
 END_US = 5 * SECOND
 RERUNS = 20  # enough for an effect that only some of the reruns show
@@ -81,7 +82,7 @@ def compare_outages(before_ms, after_ms):
 @pytest.mark.parametrize(
     ("before_ms", "after_ms", "clause"),
     [
-        (200, 0, " and no outage"),
+        (200, 0, ", and the outage disappears"),
         (0, 200, ", and there is an outage of 200 ms"),
         (1_090, 150, ", and the outage lasts 150 ms instead of 1.1 s"),
         (5_000, 150, ", and the outage lasts 150 ms instead of at least 5.0 s"),
@@ -119,6 +120,38 @@ def test_rare_short_outage_is_worded_by_its_longest():
         "with it", compared, 0, pair_up(changed), real={measures.ELECTIONS: 0}, shortest=changed[0]
     )
     assert sentence.endswith("the outage lasts at most 102 ms instead of 1.0 s.")
+
+
+def build_sentence_about(original, changed, zones=()):
+    compared = measures.compare_sides(original, changed, END_US)
+    pairs = list(zip(original, changed, strict=True))
+    return build_sentence("with it", compared, 0, pairs, real={measures.ELECTIONS: 0}, shortest=changed[0], zones=zones)
+
+
+def test_several_outages_are_not_worded_as_one():
+    twice = Observation(start_us=0, end_us=END_US, client_outages=[Period(0, 200 * MS), Period(SECOND, 1_300 * MS)])
+    sentence = build_sentence_about([build_rerun(150)] * 5, [twice] * 5)
+    assert sentence.endswith("2 outages last 500 ms in all instead of 150 ms.")
+
+
+def test_difference_that_may_be_chance_follows_the_effects():
+    changed = [build_rerun(300, has_election=index > 2) for index in range(5)]
+    assert build_sentence_about([build_rerun(0)] * 5, changed) == (
+        "With it, there is an outage of 300 ms, and there is an election in 2 of 5 reruns instead of 0, "
+        "which may be chance."
+    )
+
+
+@pytest.mark.parametrize(
+    ("medians_us", "clause"),
+    [
+        ((None,) * 5, "clients in eu get no service"),
+        ((None,) * 4 + (200 * MS,), "a write takes 200 ms or none from eu (was 80 ms)"),
+    ],
+)
+def test_zone_gets_no_service_only_if_it_gets_none_in_every_rerun(medians_us, clause):
+    zone = ZoneWrites(zone="eu", real=(), original=(80 * MS,) * 5, changed=medians_us, is_effect=True)
+    assert build_sentence_about([build_rerun(0)] * 5, [build_rerun(0)] * 5, [zone]) == f"With it, {clause}."
 
 
 def test_lane_is_typical_of_its_side_even_if_the_other_side_is_far_longer():

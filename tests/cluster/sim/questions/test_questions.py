@@ -1,5 +1,7 @@
 """The debugger's `what if`: its overrides, its statistics and its answers."""
 
+from collections.abc import Sequence
+from functools import partial
 from itertools import combinations
 
 import pytest
@@ -13,9 +15,11 @@ from cluster.sim.branches.branch import Branch
 from cluster.sim.debugging.debugger import Debugger, QuestionResult
 from cluster.sim.questions import measures
 from cluster.sim.questions.answer import Answer
+from cluster.sim.questions.chart import draw_chart, format_answer
 from cluster.sim.questions.faults import list_faults
-from cluster.sim.questions.observation import Observer
+from cluster.sim.questions.observation import Observation, Observer
 from cluster.sim.questions.question import build_question
+from cluster.sim.questions.reruns import answer_question
 from cluster.sim.reenactment.live_run import USED_EVENTS
 from cluster.sim.reenactment.search import reenact
 from cluster.sim.repros.repro import build_repro, decode_repro, encode_repro, replay
@@ -27,6 +31,7 @@ from cluster.telemetry.events import NodeReady, RoleReported, RumourLearned
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 from cluster.telemetry.specs import LabSpec, WorkloadSpec
+from cluster.text.durations import format_duration
 from tests.marks import slow_except
 
 QUIET = Setup(seed=4, nodes=3, steps=1, schedule=(), uniform_environment=True, clients=1, think_us=400 * MS)
@@ -134,6 +139,8 @@ def test_pre_vote_prevents_an_election_after_the_heal() -> None:
     answer = ask(debugger, "set pre_vote off")
     assert "there is an election after the fault ends" in answer.sentence
     assert not any(answer.measures[measures.OUTAGE].original)
+    terms = [period.term for period in answer.changed.candidates if period.end_us < answer.changed.fault[0].end_us]
+    assert terms[:3] == [2, 3, 4]  # one for each timeout of the isolated node
     debugger.execute("branch b")
     assert debugger.execute("to role leader").at_us == answer.changed.elected_at_us[0]  # the run in the chart
     assert any("set pre_vote on " in line for line in debugger.execute("what if").text)
@@ -200,6 +207,54 @@ def test_outage_that_outlasts_the_comparison_is_a_lower_bound() -> None:
     assert "instead of at least 1.8 s" in answer.sentence
     assert set(answer.measures[measures.TERM].original) == {1}
     assert debugger.execute("what if").text[0].endswith("crash all, until the run ends")
+
+
+def list_rows(answer: Answer, title: str) -> list[str]:
+    return [line for line in format_answer(answer) if line.startswith(f"  {title} ")]
+
+
+@pytest.mark.exhaustive
+def test_node_that_gets_no_pre_vote_keeps_its_term_in_the_chart() -> None:
+    answer = ask(open_script("at 0.2 partition followers > leader for 2s"), "fault lasts 1.9s")
+    label = f"{answer.unchanged.leaders[0].node}: pre-votes only, term stays 1"
+    assert answer.unchanged.leaders[-1].term > 1
+    rows = ["".join(text for text, _ in row) for row in draw_chart(answer, 120)]
+    assert [label in row for row in rows if row.startswith("  candidate")] == [True, True]
+    assert "no figure in the table changes" in answer.sentence  # but the campaign is shorter
+
+
+@pytest.mark.exhaustive
+def test_outage_that_began_before_the_fault_counts_in_full() -> None:
+    debugger = open_script("at 0 workload 100", "at 0.2 pause all for 1.5s", "at 1.2 dup n1 10% for 100ms")
+    answer = ask(debugger, "drop fault 2")
+    assert min(answer.real[measures.OUTAGE], *answer.measures[measures.OUTAGE].original) > 1_300 * MS
+    early_us = answer.start_us - answer.unchanged.client_outages[0].start_us
+    assert f", from -{format_duration(early_us)}" in list_rows(answer, "outage")[1]
+
+
+@pytest.mark.exhaustive
+def test_outage_that_is_older_than_the_added_clients_is_a_lower_bound() -> None:
+    answer = ask(open_script("at 0.2 pause all for 1.5s", "at 1.2 dup n1 10% for 100ms"), "drop fault 2")
+    assert "clients_added" in list_codes(answer)
+    table, upper, lower = list_rows(answer, "outage")
+    assert (table.count("+"), "at least" in upper, "at least" in lower) == (2, True, True)
+    assert "not seen" in table  # the run's own client sent no request during the pause
+
+
+@pytest.mark.exhaustive
+def test_close_call_gets_twice_the_seeds() -> None:
+    question = build_question(open_script(PAUSE).run, 0, DropFault(1))
+
+    def observe(overrides: Sequence[str], *, period: int) -> Observation:
+        """Every original rerun has an election, but only every `period`-th changed one."""
+        seed = next((int(line.split()[-1]) for line in overrides if "reseed" in line), 0)
+        has_election = question.change not in overrides or seed % period == 0
+        elected_at_us = [question.start_us] if has_election else []
+        return Observation(start_us=question.start_us, end_us=question.end_us, elected_at_us=elected_at_us)
+
+    answers = [answer_question(question, partial(observe, period=period)) for period in (1, 2, 100)]
+    assert [answer.seeds for answer in answers] == [10, 20, 10]
+    assert [answer.measures[measures.ELECTIONS].is_effect for answer in answers] == [False, True, True]
 
 
 @pytest.mark.exhaustive
