@@ -146,7 +146,8 @@ class Judge:
         case = self._case
         if not case.is_reenacted:
             case.real.advance_to(answer.end_us + LOOKAHEAD_US)
-        return case.real.measure(answer.start_us, min(answer.end_us, answer.real_end_us))
+        # A re-enactment's clock separates simultaneous events, so its fault can begin a few microseconds late.
+        return case.real.measure(case.fault_start_us, min(answer.end_us, answer.real_end_us))
 
     def _find_false_real_values(self, answer, real):
         case = self._case
