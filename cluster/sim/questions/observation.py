@@ -256,8 +256,9 @@ class Observer:
         world = self._run.world
         for node, period in list(self._open_campaigns.items()):
             replica = world.hosts[node].replica
-            if replica is not None and replica.raft.state.role is Role.CANDIDATE and replica.raft.term != period.term:
-                self._on_role(RoleReported(node, world.now, Role.CANDIDATE, replica.raft.term, None, ""))
+            raft = replica.raft if replica is not None else None
+            if raft is not None and raft.state.role is Role.CANDIDATE and raft.term != period.term:
+                self._on_role(RoleReported(node, world.now, Role.CANDIDATE, raft.term, None, ""))
 
     def _end_campaign(self, node: NodeId, at_us: Micros) -> None:
         if period := self._open_campaigns.pop(node, None):
