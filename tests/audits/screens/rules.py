@@ -107,6 +107,7 @@ EFFECTS = {
     r"\+{time} ✓ writes commit again": story.committed_again,
     r"\+{time} ◉ (?:“deploy” )?reached (?:{nodes}|all \d nodes)": story.rumor_arrived,
     r"now ○ {nodes} lacks? it": gossip.lack_rumor,
+    r"✗ (?:an outage of|outage:) {time}(?:, then requests work again)?": story.had_outage,
     r"✗ clients in {zone} get no service": zones.was_unserved,
     r"^00:\d\d (?:start \d nodes(?: in \d zones)?|rumor .*|set .*|rtt .*)": GENERAL,
 }
@@ -142,7 +143,7 @@ CARDS = {
     r"^zone {_nodes}: {zone} leader's zone": zones.has_leader,
     r"^zone {_nodes}: {zone} {time} from {other}": zones.is_apart,
     r"^zone {_nodes}: {zone} .*, {time} from {other}": zones.is_apart,
-    r"^{node} acks (?:in ≥{time}|locally)": zones.acknowledges_in,
+    r"^{node} acks (?:(?:in )?≥{time}|locally)": zones.acknowledges_in,
     r"^{node} in quorum": zones.is_in_quorum,
     r"^{node} quorum: .*": zones.is_tied,
     r"^{node} not needed": zones.is_not_needed,
@@ -274,12 +275,13 @@ FAULTS = {
     r"peak {number}/s": story.has_peak_rate,
     r"Cause unclear: {number} suspicions? from \+{time} on": story.count_unexplained,
     r"no leader for {time}": raft.had_gap,
+    r"#{number} overlapped with part of it": story.overlapped,
     r"while #{number}\b.* overlapped": story.overlapped,
     r"#{number} .* active for {time}": story.has_lasted,
     r"#{number} .* active for {_time}, {time} left(?:, by script)?": story.has_time_left,
     r"#{number} .* expired after {time}(?:, by script)?": story.lasted,
     r"{time} outage": story.had_outage,
-    r"(?:no request succeeded for a total of|✗ an outage of) {time}(?:, then requests work again)?": zones.had_outage,
+    r"no request succeeded for a total of {time}": zones.had_outage,
     r"no request from {zone} succeeded for {time}": zones.was_unserved,
     r"{zone} unserved for {time}": zones.was_unserved,
     r"nothing was committed for a total of {time}": story.had_outage,
@@ -291,7 +293,8 @@ FAULTS = {
     r"^suspected nobody": gossip.was_nobody_suspected,
     r"(?:overlaps|no harm without|Overlap: \w+ of this harm coincided with) #{number}": story.overlapped,
     r"^Clients:|^Worst:|\(sampled twice a second\)": GENERAL,
-    r".*what followed|^leader|^commits|Any of them may have contributed|Healing does not.*|Afterwards, .*": GENERAL,
+    r".*what followed|^leader|^commits|^successful requests": GENERAL,
+    r"Any of them may have contributed|Healing does not.*|Afterwards, .*": GENERAL,
 }
 DETECTOR = {
     # The rows of the peers.
