@@ -30,6 +30,7 @@ from cluster.telemetry.view import ClusterView
 
 # A client gives up on a request after a second. Until then, its wait may be just one slow response.
 _UNSERVED_MIN_US: Micros = SECOND
+_BACKLOG_MIN = 10  # fewer entries arrive with the next one
 _RATE_SAMPLES = 4  # two seconds; far clients write in bursts, which one sample can miss
 
 
@@ -40,7 +41,7 @@ class CommitPath(NamedTuple):
         acks_us: The time until each voter that can acknowledge a write does so, including the leader.
         required: The voters without which the commit would take longer.
         tied: The voters that are equally fast, and of which the commit needs only `tied_count`.
-        is_certain: False if a fault such as packet loss can change the order of the acknowledgements.
+        is_certain: False if packet loss, jitter or a voter's backlog can change the order of the acknowledgements.
     """
 
     leader: NodeId
@@ -83,6 +84,7 @@ def find_commit_path(view: ClusterView) -> CommitPath | None:
         required += tied
         tied = []
     is_certain = not any(_is_erratic(link) for link in links.values() if {link.source, link.target} <= set(voters))
+    is_certain = is_certain and not any(_has_backlog(view, leader, voter) for voter in (*required, *tied))
     return CommitPath(leader, acks_us, commit_us, tuple(required), tuple(tied), needed - len(required), is_certain)
 
 
@@ -95,6 +97,18 @@ def _predict_ack_us(view: ClusterView, links: Mapping[Pair, LinkFault], leader: 
         if fault.node == voter and fault.disk == "slow":
             ack_us += fault.disk_delay_us
     return ack_us
+
+
+def _has_backlog(view: ClusterView, leader: NodeId, voter: NodeId) -> bool:
+    """Return whether the voter must catch up before it can acknowledge a new entry."""
+    leading = view.nodes[leader].state
+    following = view.nodes[voter].state
+    if leading is None or following is None:
+        return False
+    # Two reports can be a second apart.
+    writes_per_s = view.series[-1].commit_per_s if view.series else 0
+    usual_lag = max(_BACKLOG_MIN, writes_per_s) + count_in_flight(view, leader, voter)
+    return leading.commit - following.last_index > usual_lag
 
 
 def _is_erratic(link: LinkFault) -> bool:

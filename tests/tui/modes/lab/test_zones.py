@@ -12,6 +12,7 @@ from cluster.core.types import MS
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, PlacesChanged
 from cluster.telemetry.fold import fold
+from cluster.telemetry.queries.zones import find_commit_path
 from cluster.telemetry.run_story.model import ActionKind, EffectKind, has_effect
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
@@ -179,3 +180,12 @@ def test_picture_fits_and_no_two_nodes_overlap(view, zone_count, size):
     assert all(x < width for x, _ in cells)
     if width >= 80 and height >= 14:
         assert picture.boxes.keys() == view.nodes.keys()
+
+
+def test_voter_that_is_catching_up_is_not_called_part_of_the_quorum():
+    view = view_at(6)
+    path = find_commit_path(view)
+    voter = view.nodes[next(node for node in path.required if node != path.leader)]
+    behind = replace(voter, state=replace(voter.state, last_index=1))
+    assert path.is_certain
+    assert not find_commit_path(replace(view, nodes=view.nodes | {voter.node: behind})).is_certain
