@@ -1,5 +1,5 @@
 """The audit of the dashboard's screens.
 
 A *statement* is a phrase on a screen that a *rule* recognizes. `reading` renders the panes, `rules` has each screen's
-patterns, `claims` judges them, and `truth` records what the simulator really did.
+patterns, the `*_claims` modules judge them, and `truth` records what the simulator really did.
 """

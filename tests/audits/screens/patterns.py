@@ -19,11 +19,11 @@ _NODE = (r"n\d\b", str)
 _NODES = (r"n\d(?:(?:, |,| and | |–)n\d)*\b", _parse_nodes)
 _NUMBER = (r"\d+(?:,\d{3})*", lambda text: int(text.replace(",", "")))
 _VERB = r"crash|pause|isolated?|partition|latency|loss|throttle|dup|reorder|disk|skew|drift"
-# A fault's command, which may be shortened: its verb, and then nodes, zones and values.
-_COMMAND = (
-    rf"\b(?:{_VERB})\b(?:[ ,](?:n\d|us|eu|ap|az\d|all|rest|\d nodes|[|>]|ring|bridge|slow|hang|fail|for"
-    r"|[-+±]?\d+(?:\.\d+)?(?:m?s|%|kB/s)?)(?![\w/%…]| unserved| m?s\b|(?<=\d) (?:no?d?e?…|requests?|errors?)|\.\d))*"
-)
+# A fault's command, which may be shortened, has these words after its verb.
+_WORD = r"n\d|us|eu|ap|az\d|all|rest|\d nodes|[|>]|ring|bridge|slow|hang|fail|for|[-+±]?\d+(?:\.\d+)?(?:m?s|%|kB/s)?"
+# What follows a word that is cut short, or that begins the next column, such as "12 requests failed".
+_OTHER_USE = r"[\w/%…]|\.\d| unserved|(?<=slow) for \d\S* m?s| m?s\b|(?<=\d) (?:no?d?e?…|requests?|errors?)"
+_COMMAND = rf"\b(?:{_VERB})\b(?:[ ,](?:{_WORD})(?!{_OTHER_USE}))*"
 _LINK_EFFECT = rf"(?:(?:[\d.]+% )?(?:loss|dup|reorder)|(?:{DURATION} )?slow|throttled|cut)"
 _BLANKS = {
     **dict.fromkeys(("node", "observer", "peer", "sender"), _NODE),

@@ -457,7 +457,8 @@ def _has_entry(states, index, term):
 def _find_committed_term(sample, index):
     """Return the term of the entry that is committed at an index by now, or 0."""
     moments = reversed(sample.history.between(0, sample.at_us))
-    return next((node.term_at(index) for each in moments for node in each.nodes.values() if node.commit >= index), 0)
+    terms = (node.term_at(index) for each in moments for node in each.nodes.values() if node.commit >= index)
+    return next(filter(None, terms), 0)  # a snapshot may have replaced the entry since
 
 
 def will_be_overwritten(sample, index, nodes=None, last=None):
@@ -473,7 +474,7 @@ def will_be_overwritten(sample, index, nodes=None, last=None):
 
 
 def has_committed_entry(sample, node, index, term):
-    return _has_entry(sample.reported(node), index, term) and _find_committed_term(sample, index) == term
+    return any(state.commit >= index for state in sample.reported(node)) and _find_committed_term(sample, index) == term
 
 
 def discarded(sample, nodes, index, term):

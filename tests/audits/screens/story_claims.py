@@ -114,21 +114,17 @@ def shows_first_suspicion(sample, time):
     return time.us <= first_us + SECOND // 2  # a line stands for a group of suspicions, and has the time of one
 
 
-def count_other_suspicions(sample, number):
-    suspicions = _list_single_fault_suspicions(sample)
-    if suspicions is None or sample.faults[0].ended_us <= sample.at_us:
-        return None
-    listed = sum(len(nodes.split()) * len(peers.split()) for nodes, peers in _PAIRS.findall(sample.source.text))
-    if "more)" in sample.source.text or "not shown" in sample.source.text:  # a small pane hides lines
-        return listed + number <= len(suspicions)
-    return listed + number == len(suspicions)
-
-
 def count_suspicions(sample, number):
+    """The number and the suspicions that have lines of their own add up to all."""
     suspicions = _list_single_fault_suspicions(sample)
     if suspicions is None or sample.faults[0].ended_us <= sample.at_us:
         return None
-    return number == len(suspicions)
+    text = sample.source.text
+    listed = sum(len(nodes.split()) * len(peers.split()) for nodes, peers in _PAIRS.findall(text))
+    listed += sum(map(int, re.findall(r"Cause unclear: (\d+)", text)))
+    if "more)" in text or "…" in text:  # a small pane hides lines
+        return number <= len(suspicions)
+    return listed + number == len(suspicions)
 
 
 def overlapped(sample, number):

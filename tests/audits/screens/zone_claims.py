@@ -14,6 +14,7 @@ from tests.audits.screens.truth import COUNT_INTERVAL_US, NEVER_US
 
 _ENTRIES = 5
 _HORIZON_US = 3 * SECOND  # for those entries to be appended and committed
+_BACKLOG = 50  # a follower that lacks this many entries is catching up
 _MACHINE_US = 6 * MS  # a simulated machine's own link, disk and CPU add less than this to a commit
 
 
@@ -59,7 +60,8 @@ def _is_calm(sample):
     recent = [fault for fault in sample.faults if fault.ended_us > sample.at_us - 2 * SECOND]
     is_steady = all(fault in sample.active_faults and fault.kind in ("cut", "isolate", "crash") for fault in recent)
     leaders = {moment.leader for moment in sample.history.between(sample.at_us - SECOND, sample.at_us)}
-    return is_steady and len(leaders) == 1
+    lengths = [sample.now.nodes[node].last_index for node in sample.now.reached_by(sample.now.leader)]
+    return is_steady and len(leaders) == 1 and max(lengths) - min(lengths) < _BACKLOG
 
 
 def _is_lower_bound(sample, claimed_us, real_us):
@@ -93,6 +95,8 @@ def _holds_for_most(sample, holds):
 
 
 def is_in_quorum(sample, node):
+    if sample.history.highest_commit(sample.at_us) - sample.now.nodes[node].last_index >= 2 * _BACKLOG:
+        return False
     return _holds_for_most(sample, lambda each: each.acks_us[node] <= each.commit_us)
 
 
