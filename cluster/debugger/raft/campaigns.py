@@ -4,6 +4,7 @@ A *campaign* lasts from the election timeout of a follower until that node is a 
 """
 
 from collections.abc import Mapping, Sequence
+from itertools import takewhile
 from typing import Final, NamedTuple
 
 from cluster.core.raft.descriptions import summarize_rejection
@@ -78,7 +79,7 @@ def explain_defeat(trace: RunTrace, status: NodeStatus) -> Cause:
             continue
         rejections.pop(voter, None)  # it may have changed its mind since
         hindrances += own
-        if status.role == "candidate":  # a pre-vote is not stored
+        if _has_deferred_answer(trace, voter, began, step):
             hindrances += conditions.list_disk_faults(voter, period_us)
         waits[voter] = conditions.build_wait(hindrances)
     missing_count = len(voters) - majority(len(voters)) + 1 - len(rejections)
@@ -91,6 +92,14 @@ def explain_defeat(trace: RunTrace, status: NodeStatus) -> Cause:
     cause = Cause(describe_rejections(node, rejections)).then(", and ", describe_blockers(blockers, name_traffic))
     verb = "has not been" if status.role in CAMPAIGNING else "was not"
     return cause.introduced_by(f"{node} {verb} elected: ")
+
+
+def _has_deferred_answer(trace: RunTrace, voter: NodeId, began: Turn, step: int) -> bool:
+    """Check whether a voter's last answer in a campaign had to wait for a disk write, as every real vote does."""
+    for turn in takewhile(lambda turn: turn.step > began.step, trace.turns_back_from(voter, step)):
+        if any(vote.candidate == began.node for vote in reports_of(turn, VoteDecided)):
+            return not turn.sent
+    return False
 
 
 def find_rejections(trace: RunTrace, candidate: NodeId, step: int) -> dict[NodeId, Rejection]:

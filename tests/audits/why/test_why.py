@@ -150,13 +150,13 @@ def test_link_that_a_fault_does_not_affect_fails_the_audit():
     ("seed", "with_places", "kind", "cause"),
     [
         (2_122, False, "step-down", "a partition (fault #3) blocked n2's traffic"),
+        (2_392, False, "campaign", "n1 has not been elected: the disks of n2 and n3 hung (fault #1)"),
         (82_003, True, "election", "n2 was down (fault #1)"),
         (82_037, True, "candidacy", "packet loss (fault #3) dropped n1's traffic"),
         (82_131, True, "suspicion", "a slow link (fault #2) delayed"),
         (84_027, False, "uncommitted", "n3's disk failed (fault #2)"),
         (84_044, False, "step-down", "n2 had been elected during that fault, because n3 "),
     ],
-    ids=["partition before loss", "crash before setting", "pending write", "lasting latency", "deposed", "promoted"],
 )
 def test_rare_cause_is_named(seed, with_places, kind, cause):
     run = generate_run(seed, with_places=with_places)
