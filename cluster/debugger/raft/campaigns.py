@@ -13,6 +13,7 @@ from cluster.core.raft.ready import VoteDecided
 from cluster.core.raft.reasons import VoteReason, VoteRule
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.answers.settings import find_usual_timeout_us
 from cluster.debugger.blockers import Blocker, Cause, describe_blockers, find_blockers
 from cluster.debugger.claims import Claim, InputHandled
 from cluster.debugger.raft.claims import NodeStatus, RaftEffects
@@ -30,7 +31,7 @@ _CLAUSES_MAX: Final = 2  # the evidence lists every voter, and a longer sentence
 
 
 class Rejection(NamedTuple):
-    """A voter's newest rejection of a candidate, and how many there have been in this campaign."""
+    """A voter's newest rejection of a candidate, and how many in a row have had its reason."""
 
     turn: Turn
     vote: VoteDecided
@@ -61,26 +62,27 @@ def explain_defeat(trace: RunTrace, status: NodeStatus) -> Cause:
     """Return the sentence about a node that is campaigning or has just given up, or none if nothing is in its way."""
     node = status.node
     step = status.step
-    began = _find_campaign_start(trace, node, step)
+    began = find_campaign_start(trace, node, step)
     if began is None:
         return Cause()
     voters = list_voters(trace, node, step)
     rejections = find_rejections(trace, node, step)
     conditions = Conditions(trace, began.at_us, trace.last_turn_until(step).at_us, step)
-    period_us = conditions.end_us - conditions.start_us
-    own = [*conditions.list_stops(node), *conditions.list_disk_faults(node, period_us)]
+    patience_us = min(conditions.end_us - conditions.start_us, find_usual_timeout_us(trace))
+    own = [*conditions.list_stops(node), *conditions.list_disk_faults(node, patience_us)]
     waits = {}
     for voter in voters:
         if voter == node:
             continue
         hindrances = conditions.list_round_trip(node, voter)
-        is_cut_off = any(each.is_total and each.start_us <= conditions.end_us < each.end_us for each in hindrances)
-        if voter in rejections and not is_cut_off:
-            continue
-        rejections.pop(voter, None)  # it may have changed its mind since
+        if voter in rejections:
+            later = [each for each in hindrances if each.start_us > rejections[voter].turn.at_us]
+            if not any(each.is_total and each.start_us <= conditions.end_us < each.end_us for each in later):
+                continue
+            del rejections[voter]  # it has been cut off since, and might now grant its vote
         hindrances += own
         if _has_deferred_answer(trace, voter, began, step):
-            hindrances += conditions.list_disk_faults(voter, period_us)
+            hindrances += conditions.list_disk_faults(voter, patience_us)
         waits[voter] = conditions.build_wait(hindrances)
     missing_count = len(voters) - majority(len(voters)) + 1 - len(rejections)
     blockers = find_blockers([*waits.values()], missing_count).causes
@@ -95,32 +97,37 @@ def explain_defeat(trace: RunTrace, status: NodeStatus) -> Cause:
 
 
 def _has_deferred_answer(trace: RunTrace, voter: NodeId, began: Turn, step: int) -> bool:
-    """Check whether a voter's last answer in a campaign had to wait for a disk write, as every real vote does."""
+    """Check whether one of a voter's answers in a campaign had to wait for a disk write, as every real vote does."""
     for turn in takewhile(lambda turn: turn.step > began.step, trace.turns_back_from(voter, step)):
-        if any(vote.candidate == began.node for vote in reports_of(turn, VoteDecided)):
-            return not turn.sent
+        if not turn.sent and any(vote.candidate == began.node for vote in reports_of(turn, VoteDecided)):
+            return True
     return False
 
 
 def find_rejections(trace: RunTrace, candidate: NodeId, step: int) -> dict[NodeId, Rejection]:
     """Find the voters whose last answer in a node's newest campaign is a rejection."""
-    began = _find_campaign_start(trace, candidate, step)
+    began = find_campaign_start(trace, candidate, step)
     if began is None:
         return {}
-    totals: dict[NodeId, int] = {}
     rejections: dict[NodeId, Rejection] = {}
     for turn in trace.turns_within(began.step, step):
         for vote in reports_of(turn, VoteDecided):
             if vote.candidate != candidate:
                 continue
-            rejections.pop(turn.node, None)
-            if not vote.granted and vote.cause is not None:
-                totals[turn.node] = totals.get(turn.node, 0) + 1
-                rejections[turn.node] = Rejection(turn, vote, vote.cause, totals[turn.node])
+            previous = rejections.pop(turn.node, None)
+            if vote.granted or vote.cause is None:
+                continue
+            total = 1
+            if previous is not None and (previous.reason.code, previous.reason.node) == (
+                vote.cause.code,
+                vote.cause.node,
+            ):
+                total += previous.total
+            rejections[turn.node] = Rejection(turn, vote, vote.cause, total)
     return {voter: rejections[voter] for voter in sorted_by_number(rejections)}
 
 
-def _find_campaign_start(trace: RunTrace, node: NodeId, step: int) -> Turn | None:
+def find_campaign_start(trace: RunTrace, node: NodeId, step: int) -> Turn | None:
     """Return the last turn in which `node` ceased to be a follower, unless a gap in the trace may hide a later one."""
     for turn in reversed(trace.changes_of(node, "role", step)):
         if trace.value_before(turn, "role") == "follower":

@@ -4,18 +4,24 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.core.raft.descriptions import describe_vote
+from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import NodeId
 from cluster.debugger.answers.why import find_causing_turn
 from cluster.debugger.blockers import Cause
 from cluster.debugger.claims import Claim, ClientsCutOff, InputHandled, InvariantViolated, Lack, MessageInput, Outage
 from cluster.debugger.raft import entry_claims
 from cluster.debugger.raft.acknowledgements import explain_missing_acks
-from cluster.debugger.raft.campaigns import explain_defeat
+from cluster.debugger.raft.campaigns import explain_defeat, find_campaign_start
 from cluster.debugger.raft.claims import NodeStatus, RaftEffects, RaftTimerInput, VoteCast
 from cluster.debugger.raft.cut_off_clients import describe_cut_off_zones, find_cut_off_zones
 from cluster.debugger.raft.election_claims import TimerReset, VoteRejected
 from cluster.debugger.raft.entries import list_entries_at_index
-from cluster.debugger.raft.leader_loss import explain_step_down, explain_timeout, find_campaign_timeout
+from cluster.debugger.raft.leader_loss import (
+    explain_step_down,
+    explain_timeout,
+    find_campaign_timeout,
+    find_first_timeout,
+)
 from cluster.debugger.raft.leader_terms import find_newest_term
 from cluster.debugger.raft.leases import explain_broken_lease
 from cluster.debugger.raft.missing_leader import (
@@ -27,7 +33,7 @@ from cluster.debugger.raft.missing_leader import (
 from cluster.debugger.raft.rendering import format_entry_range
 from cluster.debugger.raft.rivals import describe_rivals
 from cluster.debugger.raft.stalled_writes import conclude_stalled_writes
-from cluster.debugger.raft.summaries import build_raft_effects
+from cluster.debugger.raft.summaries import build_node_status, build_raft_effects
 from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.tracing.turns import Turn
 from cluster.text.phrases import join_words
@@ -81,6 +87,8 @@ def _conclude_turn(trace: RunTrace, handled: InputHandled, effects: RaftEffects,
             return _conclude_election(trace, turn, chain).within(f"{node} became leader of term {role.term}")
         if role.before == "leader":
             return explain_step_down(trace, turn, "because")
+        if role.cause.code is RoleEvent.ELECTION_LOST:
+            return _conclude_lost_election(trace, turn)
     if handled.input == RaftTimerInput(election=True) or (role is not None and role.after == "candidate"):
         is_idle = not turn.sent and turn.change("term") is None
         event = f"{node}'s election timer expired" if is_idle else f"{node} started an election"
@@ -91,6 +99,15 @@ def _conclude_turn(trace: RunTrace, handled: InputHandled, effects: RaftEffects,
         cause = Cause("; the trace does not show why") if campaign is None else _explain_campaign(trace, campaign)
         return cause.within(f"{_conclude_vote(node, vote)}. {vote.candidate} started the election")
     return Cause()
+
+
+def _conclude_lost_election(trace: RunTrace, lost: Turn) -> Cause:
+    began = find_campaign_start(trace, lost.node, lost.step)
+    status = build_node_status(trace, lost.node, lost.step)
+    if began is None or not isinstance(status, NodeStatus):
+        return Cause()
+    start = _explain_campaign(trace, began).within(f"{lost.node} started an election")
+    return start.then(". ", explain_defeat(trace, status))
 
 
 def _conclude_defeat(trace: RunTrace, began: InputHandled, chain: Sequence[Claim]) -> Cause:
@@ -118,6 +135,10 @@ def _explain_campaign(trace: RunTrace, turn: Turn) -> Cause:
     if known is not None and term is not None and known.term < term.term:
         # The node had not learned of the newest leader when it timed out, so it missed an earlier one.
         return give_as_cause(explain_timeout(trace, known, timeout))
+    if term is not None and term.end is not None and trace.int_value(turn.node, "term", turn.step) == term.term:
+        first = find_first_timeout(trace, term, turn)
+        if first.step < term.end.step:  # the node has been campaigning since before the leader was lost
+            return give_as_cause(explain_timeout(trace, term, first))
     if term is None or term.end is not None or turn.change("term") is not None:
         return explain_campaign(trace, term, turn.step, turn.at_us)
     # The leader still leads, so only this node may have lost it.

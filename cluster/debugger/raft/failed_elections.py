@@ -28,7 +28,7 @@ from cluster.debugger.blockers import Blocker, Cause, Hindrance, Wait, describe_
 from cluster.debugger.raft.campaigns import CAMPAIGNING, describe_rejections, find_rejections
 from cluster.debugger.raft.contests import Contest, find_lost_contest
 from cluster.debugger.raft.leader_loss import measure_timeout_us
-from cluster.debugger.raft.leader_terms import list_candidacies
+from cluster.debugger.raft.leader_terms import list_candidacies, list_elections
 from cluster.debugger.raft.summaries import is_election_timeout
 from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.tracing.turns import LostMessage, Turn
@@ -79,8 +79,10 @@ class Elections:
         self._candidacies = list_candidacies(trace, term, step)
         self._terms = {trace.int_value(turn.node, "term", turn.step) for turn in self._candidacies}
         self._running = [node for node in voters if trace.process_state(node, step) not in _STOPPED]
+        is_won = any(turn.step == step for turn in list_elections(trace))
+        log_step = step - 1 if is_won else step  # the winner at once appends an entry
         self._logs = {
-            node: (trace.int_value(node, "last_term", step), trace.int_value(node, "last_index", step))
+            node: (trace.int_value(node, "last_term", log_step), trace.int_value(node, "last_index", log_step))
             for node in voters
         }
 
@@ -107,9 +109,11 @@ class Elections:
         if "slow_clock" in kinds:
             return self._describe_idle_candidates(news)
         if kinds.isdisjoint(_SLOWING):
-            return (
-                describe_no_majority(self._trace, self._voters, blockers) if blockers else self._describe_lost_votes()
-            )
+            return self._describe_missing_majority(wait, blockers) if blockers else self._describe_lost_votes()
+        is_network_slow = not kinds.isdisjoint(("delay", "throttle"))
+        has_voted = any(turn.step < self._step for turn in self._candidacies)
+        if not has_voted and not (self._timeouts and is_network_slow):
+            return self._describe_lost_votes()  # there has been no vote that could be slow
         split = self._describe_lost_votes()
         contest = self._find_lost_contest()
         is_late = any(map(self._is_late_vote, self._turns)) or bool(contest and contest.late_voter)
@@ -139,6 +143,15 @@ class Elections:
         recent = _list_turns_since(self._trace, self._conditions.end_us - self._timeout_us, self._step)
         is_heard = any(turn.change("leader_heard_us") for turn in recent)
         return "the followers still hear from it, so none starts an election" if is_heard else ""
+
+    def _describe_missing_majority(self, wait: Wait, blockers: Sequence[Blocker]) -> Cause:
+        """Say whether the blockers left no majority at all, or only none for the nodes whose logs could win."""
+        weigh = partial(_weigh_best_candidate, dict.fromkeys(self._voters, (0, 0)))
+        if wait._replace(weigh=weigh).share_of({blocker.origin for blocker in blockers}):
+            return describe_no_majority(self._trace, self._voters, blockers)
+        return describe_blockers(blockers, "traffic").within(
+            "no node with a recent enough log could reach a majority: "
+        )
 
     def _describe_outdated_candidates(self) -> dict[NodeId, str]:
         """Return the rejections of each node that has timed out, but whose log is too old to win."""

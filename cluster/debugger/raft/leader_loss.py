@@ -5,6 +5,7 @@ followers that timed out began a newer term. Each such step goes back in time, a
 """
 
 from collections.abc import Mapping, Sequence
+from itertools import takewhile
 from typing import Final
 
 from cluster.commands import model
@@ -91,6 +92,13 @@ def find_campaign_timeout(trace: RunTrace, turn: Turn) -> Turn | None:
     """Return the timeout that led to a turn of a campaigning node, which may be that turn itself."""
     history = iter_process_history(trace, turn)
     return next((each for each in history if is_election_timeout(each) or _is_forced_timeout(each)), None)
+
+
+def find_first_timeout(trace: RunTrace, term: LeaderTerm, turn: Turn) -> Turn:
+    """Return the first timeout of a turn's node since it last heard from the leader of `term`, or else the turn."""
+    contact = _find_contact(trace, term, turn.node, turn.step)
+    since = takewhile(lambda each: each.step > contact.step, iter_process_history(trace, turn))
+    return min(filter(is_election_timeout, since), key=lambda each: each.step, default=turn)
 
 
 def _is_forced_timeout(turn: Turn) -> bool:

@@ -59,8 +59,11 @@ class Records:
     def list_running(self):
         return [node for node in self.nodes if self.process_state(node, self.now_us) == "up"]
 
-    def log_end(self, node):
-        return self.value(node, "last_term"), self.value(node, "last_index")
+    def list_log_ends(self, nodes):
+        """Return the term and the index of each node's last entry, without that of a leader elected just now."""
+        is_won = any(turn.step == self.step for turn in self.list_role_changes(after="leader"))
+        step = self.step - 1 if is_won else self.step
+        return {node: (self.value(node, "last_term", step), self.value(node, "last_index", step)) for node in nodes}
 
     def count_copies(self, leader, index):
         """Count the nodes that have the entry of `leader` at `index` on their disks."""
@@ -126,7 +129,7 @@ class Records:
         ended = {event.id for event in self.events if isinstance(event, FaultEnded) and event.at_us <= at_us}
         return {number for number, fault in self.faults.items() if fault.at_us <= at_us and number not in ended}
 
-    def has_majority(self, numbers, *, counts_disks=False, counts_loss=False):
+    def has_majority(self, numbers, *, counts_disks=False, counts_loss=False, counts_logs=False):
         """Check whether some node could exchange messages with a majority if only these faults were active."""
         excluded = set()
         blocked = set()
@@ -139,4 +142,9 @@ class Records:
                 blocked.update(map(frozenset, self.list_links(number)))
         usable = [node for node in self.nodes if node not in excluded]
         links = {frozenset(pair) for pair in combinations(usable, 2)} - blocked
-        return any(1 + sum(node in link for link in links) >= self.majority for node in usable)
+        ends = self.list_log_ends(usable) if counts_logs else dict.fromkeys(usable, 0)
+        for node in usable:
+            voters = [peer for peer in usable if frozenset((node, peer)) in links and ends[peer] <= ends[node]]
+            if 1 + len(voters) >= self.majority:
+                return True
+        return False

@@ -151,6 +151,7 @@ def test_link_that_a_fault_does_not_affect_fails_the_audit():
     [
         (2_122, False, "step-down", "a partition (fault #3) blocked n2's traffic"),
         (2_392, False, "campaign", "n1 has not been elected: the disks of n2 and n3 hung (fault #1)"),
+        (2_581, False, "no writes", "no node with a recent enough log could reach a majority"),
         (82_003, True, "election", "n2 was down (fault #1)"),
         (82_037, True, "candidacy", "packet loss (fault #3) dropped n1's traffic"),
         (82_131, True, "suspicion", "a slow link (fault #2) delayed"),

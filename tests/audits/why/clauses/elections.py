@@ -1,7 +1,7 @@
 """Checks the clauses about who campaigned, who voted, and who won."""
 
 import re
-from itertools import pairwise
+from itertools import groupby, pairwise
 
 from cluster.core.raft.descriptions import summarize_rejection
 from cluster.core.raft.messages import AppendEntries, RequestVote, RequestVoteResponse
@@ -188,8 +188,13 @@ def _not_elected(records, node):
 @checks(rf"{NODES} rejected (n\d)(?:'s (?:pre-vote|vote request))?(?: (\d+) times)?")
 def _rejected(records, voters, candidate, count):
     rejections = records.list_rejections(candidate)
-    counts = [len(rejections.get(voter, ())) for voter in list_names(voters)]
+    counts = [_count_last_reason(rejections.get(voter, ())) for voter in list_names(voters)]
     return all(counts) and (count is None or {*counts} == {int(count)})
+
+
+def _count_last_reason(votes):
+    runs = [len(list(run)) for _, run in groupby(votes, key=lambda vote: (vote.cause.code, vote.cause.node))]
+    return runs[-1] if runs else 0
 
 
 def _list_last_rejections(records, voters, candidate):
@@ -226,7 +231,7 @@ def _rejected_in_own_words(records, voters, candidate, words):
 
 @checks(rf"only {NODES} (?:can win|has a log that can win)")
 def _only_electable(records, nodes):
-    ends = {node: records.log_end(node) for node in records.list_running()}
+    ends = records.list_log_ends(records.list_running())
     electable = [node for node in ends if sum(end <= ends[node] for end in ends.values()) >= records.majority]
     return electable == list_names(nodes)
 
@@ -261,6 +266,6 @@ def _no_timeout(records, node):
 def _find_outage_start_us(records):
     match = re.search(rf"no (?:working )?leader for {DURATION}", records.conclusion)
     if match is None:
-        return max(fault.at_us for fault in records.faults.values())
+        return max(each.at_us for each in (*records.faults.values(), *records.list_role_changes(before="leader")))
     number, unit = match[1].split()
     return records.now_us - float(number) * (MS if unit == "ms" else SECOND)

@@ -59,6 +59,7 @@ def _leads_without_disk(records, node):
 
 
 @checks(r"too few nodes (were running|could (?:reach each other and write to disk|reach each other|write to disk))")
+@checks(r"no node with a recent enough (log) could reach a majority")
 def _no_majority(records, lack):
     """The faults that the conclusion names left no majority at some time."""
     cited = {number for match in re.finditer(FAULT, records.conclusion) for number in list_numbers(match[1])}
@@ -66,7 +67,9 @@ def _no_majority(records, lack):
         active = records.list_active_faults(fault.at_us) & cited
         if lack == "were running":
             active = {number for number in active if records.faults[number].kind in ("crash", "pause")}
-        if not records.has_majority(active, counts_disks="disk" in lack, counts_loss=True):
+        if not records.has_majority(
+            active, counts_disks="disk" in lack or lack == "log", counts_loss=True, counts_logs=lack == "log"
+        ):
             return True
     return False
 

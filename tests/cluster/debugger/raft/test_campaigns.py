@@ -28,6 +28,22 @@ def test_campaign_that_has_ended_is_explained_in_the_past_tense():
     assert_answer(answer, "…. n1 was not elected: …", (1,))
 
 
+def test_node_that_a_majority_has_rejected_is_explained_by_its_campaign():
+    debugger = debug("at 1 partition leader | followers.1 for 9s", until="2s", nodes=5)
+    debugger.execute("to role follower")
+    sentence = "… started an election because a partition (fault #1) blocked …. … was not elected: … rejected …"
+    assert_answer(debugger.execute("why"), sentence, (1,))
+
+
+def test_campaign_that_began_before_a_crash_is_not_blamed_on_it():
+    debugger = debug("at 1 partition leader | followers.1 for 9s", "at 2 crash leader", until="1.5s", nodes=5)
+    debugger.execute("to role precandidate")
+    [node] = {turn.node for turn in debugger.run.trace.turns_at(debugger.step)}
+    debugger.execute("to crash")
+    debugger.execute(f"to role precandidate of {node}")
+    assert_answer(debugger.execute("why"), f"{node} started an election because a partition (fault #1) …", (1,))
+
+
 def test_campaign_that_has_just_begun_has_no_outcome():
     debugger = debug("at 1 isolate n1 for 1s", until="1s")
     debugger.execute("to role precandidate")
