@@ -9,6 +9,8 @@ from msgspec.structs import replace
 
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
+from tui.modes.debugger.panes.causality import why_conclusion
+from tui.modes.debugger.view import DebugView
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.panes.fault_selection import Fault
 from tui.modes.lab.panes.faults.wording import name_fault
@@ -39,6 +41,8 @@ class CaptionWriter:
             return self._describe_lab(self._store.view, ui)
         screen = self._modes.load_screen(ui.screen)
         view = self._store.view if screen.VIEW is None else self._store.mode_view(screen.VIEW)
+        if isinstance(view, DebugView) and view.command and (conclusion := why_conclusion(view, ui)):
+            return Page(caption=mask_controls(ui.hide_secrets(conclusion)))
         return Page(caption=_join_words(self._painter.rows(screen.NARRATION_BAR_ID, view, ui, _WIDTH, _HEIGHT)))
 
     def _describe_lab(self, view: ClusterView, ui: UiState) -> Page:

@@ -38,6 +38,7 @@ from tui.modes.debugger.view import DebugView
 from tui.modes.lab.panes.live import phi
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
 from tui.modes.lab.questions import Question, ask_about_outage, list_notable_questions
+from tui.web.host.caption import CaptionWriter
 
 pytestmark = pytest.mark.exhaustive
 
@@ -177,6 +178,14 @@ async def test_past_suspicion_is_explained_without_preparation_and_escape_return
         await lab.pilot.press("down", "escape")
         after = lab.app.store.ui
         assert (after.screen, after.pane, after.zoom) == (before.screen, before.pane, True)
+
+
+async def test_phone_that_mirrors_the_dashboard_gets_the_answer_as_its_caption():
+    async with running_lab() as lab:
+        lab.play_until(9.5)
+        first, *_ = await lab.why()
+        page = CaptionWriter(lab.app.store, lab.app.modes).build_page()
+        assert page.caption.startswith(f"{first.node} suspected {first.subject} because {first.subject} was paused")
 
 
 async def test_repeated_presses_go_from_the_election_back_through_the_earlier_episodes():
