@@ -12,8 +12,7 @@ from cluster.text.plaintext import mask_controls
 from tui.modes.debugger.panes.causality import why_conclusion
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.mode import LabMode
-from tui.modes.lab.panes.fault_selection import Fault
-from tui.modes.lab.panes.faults.wording import name_fault
+from tui.modes.lab.panes.fault_selection import Fault, name_fault
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode_set import ModeSet
 from tui.shell.painting.painter import Painter

@@ -1,14 +1,18 @@
-"""Lists the active and the past faults together, and finds the selected one."""
+"""Lists the active and the past faults together, names them, and finds the selected one."""
 
 from typing import NamedTuple
 
 from cluster.core.types import NodeId
+from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.impact.builder import is_schedule
 from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.run_story.wording import omit_duration, shorten_fault
 from cluster.telemetry.view import ClusterView, PastFault
+from cluster.text.plaintext import mask_controls
 from tui.modes.lab.state import LabState
 from tui.state import UiState
+from tui.widgets.cluster_picture.scene import Label
 
 
 class Fault(NamedTuple):
@@ -20,6 +24,23 @@ class Fault(NamedTuple):
     @property
     def id(self) -> int:
         return self.start.id
+
+
+def name_fault(view: ClusterView, fault: Fault) -> Label:
+    """Return the fault's command without its duration, which the timeline shows."""
+    text = fault.start.text
+    if len(view.nodes) > 1:
+        text = text.replace(",".join(view.nodes), "all").replace(",".join(map(view.name_of, view.nodes)), "all")
+    wordings = []
+    for names_max in (4, 2):
+        command = name_servers(view, shorten_fault(view, text, names_max))
+        command = mask_controls(omit_duration(command))
+        wordings += [command, command.partition(" | ")[0] if command.count("|") == 1 else command]
+    # The details have the whole command, so a narrow row omits a last argument such as "200ms".
+    *words, last = wordings[-1].split() or [""]
+    if len(words) > 2 and last[:1].isdigit():
+        wordings.append(" ".join(words))
+    return Label(tuple(wordings))
 
 
 def is_timeline_focused(ui: UiState) -> bool:

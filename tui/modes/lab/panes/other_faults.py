@@ -10,8 +10,7 @@ from cluster.commands import display_command
 from cluster.core.types import NodeId
 from cluster.telemetry.view import ClusterView
 from cluster.text.phrases import join_words, pluralize
-from tui.modes.lab.panes.fault_selection import Fault
-from tui.modes.lab.panes.faults.wording import name_fault
+from tui.modes.lab.panes.fault_selection import Fault, name_fault
 from tui.widgets.drawing.spans import count, join_names
 
 _PROCESS_FAULTS = ("crash", "pause")  # their nodes' states describe them

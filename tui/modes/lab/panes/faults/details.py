@@ -8,13 +8,12 @@ from cluster.telemetry.reducers.log_lines import display_end_reason
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.modes.lab.connectivity import fault_remaining_us
-from tui.modes.lab.panes.fault_selection import Fault, list_faults
+from tui.modes.lab.panes.fault_selection import Fault, list_faults, name_fault
 from tui.modes.lab.panes.faults.wording import (
     describe_harm,
     describe_overlap,
     is_too_new,
     list_entries,
-    name_fault,
     summarize_harm,
 )
 from tui.modes.lab.panes.story import draw_entries

@@ -5,8 +5,8 @@ from cluster.telemetry.impact.model import Impact, Source
 from cluster.telemetry.queries.memoize import memoize_last
 from cluster.telemetry.view import ClusterView
 from cluster.text.phrases import join_words
-from tui.modes.lab.panes.fault_selection import list_faults
-from tui.modes.lab.panes.faults.wording import describe_harm, list_numbers, name_fault, summarize_harm
+from tui.modes.lab.panes.fault_selection import list_faults, name_fault
+from tui.modes.lab.panes.faults.wording import describe_harm, list_numbers, summarize_harm
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit
 from tui.widgets.narration import fits_narration, wrap_narration

@@ -11,12 +11,12 @@ from cluster.core.types import MS
 from cluster.telemetry.impact.model import Accuracy, Impact, Source
 from cluster.telemetry.queries.memoize import memoize_last
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.fault_selection import Fault, list_faults, selected_fault_id
+from tui.modes.lab.panes.fault_selection import Fault, list_faults, name_fault, selected_fault_id
 from tui.modes.lab.panes.faults.chart import Chart
 from tui.modes.lab.panes.faults.details import draw_details
 from tui.modes.lab.panes.faults.narration import has_rivals, has_violation, list_worst_faults
 from tui.modes.lab.panes.faults.suspicions import draw_suspicions, list_accuracies
-from tui.modes.lab.panes.faults.wording import name_fault, summarize_outcome
+from tui.modes.lab.panes.faults.wording import summarize_outcome
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, format_number, pad, width_of, window_around

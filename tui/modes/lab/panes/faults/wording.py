@@ -3,16 +3,13 @@
 from collections.abc import Sequence
 
 from cluster.core.types import MS
-from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.impact.builder import PARTNERS_MAX, is_schedule
 from cluster.telemetry.impact.model import SLOWNESS_DISCOUNT, ZONE_DISCOUNT, Harm, Source, Tally
 from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.run_story.causes import AFTERMATH_US
 from cluster.telemetry.run_story.model import ActionKind, EffectKind, Entry, has_effect
-from cluster.telemetry.run_story.wording import omit_duration, shorten_fault
 from cluster.telemetry.view import ClusterView
 from cluster.text.phrases import join_words
-from cluster.text.plaintext import mask_controls
 from tui.modes.lab.panes.fault_selection import Fault
 from tui.widgets.cluster_picture.scene import Label
 from tui.widgets.drawing.spans import count, duration
@@ -26,23 +23,6 @@ _EFFECT_SUMMARIES = {
     EffectKind.MARKED_FAILED: "marked failed",
     EffectKind.SUSPECTED: "suspected",
 }
-
-
-def name_fault(view: ClusterView, fault: Fault) -> Label:
-    """Return the fault's command without its duration, which the timeline shows."""
-    text = fault.start.text
-    if len(view.nodes) > 1:
-        text = text.replace(",".join(view.nodes), "all").replace(",".join(map(view.name_of, view.nodes)), "all")
-    wordings = []
-    for names_max in (4, 2):
-        command = name_servers(view, shorten_fault(view, text, names_max))
-        command = mask_controls(omit_duration(command))
-        wordings += [command, command.partition(" | ")[0] if command.count("|") == 1 else command]
-    # The details have the whole command, so a narrow row omits a last argument such as "200ms".
-    *words, last = wordings[-1].split() or [""]
-    if len(words) > 2 and last[:1].isdigit():
-        wordings.append(" ".join(words))
-    return Label(tuple(wordings))
 
 
 def list_numbers(fault_ids: Sequence[int], conjunction: str = "and") -> str:
