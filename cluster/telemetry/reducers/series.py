@@ -26,9 +26,11 @@ def with_new_sample(view: ClusterView, now_us: int) -> ClusterView:
 def _sum_counters(view: ClusterView) -> Totals:
     """Return the cluster's cumulative counters, from which the rates are computed."""
     states = [node.state for node in view.nodes.values() if node.state is not None]
+    # A restarted node learns its commit index anew. The entries that its log has kept are not committed a second time.
+    kept = min(view.totals.commit, max((s.last_index for s in states), default=view.totals.commit))
     return Totals(
         ops=view.ops.ok if view.ops else 0,
-        commit=max((s.commit for s in states), default=0),
+        commit=max([kept, *(s.commit for s in states)]),
         gossip=sum(s.gossip_rounds for s in states),
         dropped=sum(count for s in states for _, count in s.dropped),
     )
