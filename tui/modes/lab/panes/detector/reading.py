@@ -181,8 +181,9 @@ def read_silence(view: ClusterView, pair: NodePair, silence: Silence) -> Reading
     causes = find_truth_during(view, *pair, start_us, silence.end_us).causes
     verdict = _find_suspicion(view, pair, start_us, silence.end_us)
     is_delayed = False
-    # The sampled length is rounded, and can end just short of the limit.
-    is_near_limit = silence.length_us >= sample.limit_us() - LIMIT_ERROR_MAX_US
+    # An ended silence's length is rounded, and can be just short of the limit. An ongoing one is as last reported.
+    has_ended = not silence.segments[-1].ends_at_sample
+    is_near_limit = has_ended and silence.length_us >= sample.limit_us() - LIMIT_ERROR_MAX_US
     if verdict is not None and (sample.tuning.detector in suspected_after_us or is_near_limit):
         causes = causes or _list_causes(verdict)
         lateness_us = abs(verdict.silence_us - sample.limit_us())
