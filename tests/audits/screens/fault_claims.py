@@ -24,6 +24,8 @@ def _expand_names(sample, text):
 def _is_command_of(sample, command, fault):
     """Return whether the command is the fault's. It may lack some nodes and values, but not have others."""
     verb, *words = re.split("[ ,]", re.sub(r"\d nodes", "rest", command))
+    if verb != "disk" and words[-1:] == ["slow"]:  # the next column, which has the harm
+        words.pop()
     real_words = re.split("[ ,]", fault.text)
     values = [word for word in words if word not in ("all", "rest") and not re.fullmatch(_NAMES, word)]
     is_for_all = "all" not in words or "all" in real_words or set(real_words) >= sample.now.nodes.keys()

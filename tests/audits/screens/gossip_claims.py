@@ -454,6 +454,10 @@ def is_rumor_withdrawn(sample):
     )
 
 
+def is_no_rumor_spreading(sample):
+    return has_no_rumor_started(sample) or is_rumor_withdrawn(sample)
+
+
 def are_cut_off(sample, nodes):
     holders = _list_holders(sample)
     return all(sample.now.is_unreachable(node, holder) for node in nodes for holder in holders)

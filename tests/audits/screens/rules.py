@@ -122,7 +122,8 @@ SUMMARY_BAR = {
     r"φ (?:a minority|{observer}) suspects {peers}": gossip.are_suspected_by_minority,
     r"φ suspects not reported": gossip.has_no_reports,
     r"rumor (?:“deploy” )?(?:reached |at )?{found}(?: of |/){total}": gossip.count_holders,
-    r"no rumor(?: yet)?": gossip.has_no_rumor_started,
+    r"no rumor yet": gossip.has_no_rumor_started,
+    r"no rumor(?! yet)": gossip.is_no_rumor_spreading,
     r"rumor withdrawn": gossip.is_rumor_withdrawn,
     r"(?:data )?not checked(?: yet)?": GENERAL,
 }

@@ -80,9 +80,8 @@ def reached_level(sample, number):
 def ended_ago(sample, number=0):
     """The silence ended, or was last reported, this many whole seconds ago."""
     reported_us = sample.last_timers(sample.source.pair[0]).at_us
-    ages_us = [
-        sample.at_us - (each.ended_us if each.ended_us <= sample.at_us else reported_us) for each in _list_shown(sample)
-    ]
+    ages_us = [sample.at_us - each.ended_us for each in _list_shown(sample)]
+    ages_us += [sample.at_us - reported_us for each in _list_shown(sample) if each.ended_us > reported_us]
     return any(number * SECOND - 10 * MS <= age_us <= (number + 1) * SECOND + 10 * MS for age_us in ages_us)
 
 

@@ -17,8 +17,8 @@ pytestmark = pytest.mark.exhaustive
 
 # The later seeds each have a rare error that was fixed: a false lag, a total loss, a skewed disk wait, a stale leader,
 # a restarted observer, two with a fast clock, a pause of two nodes, φ at the threshold, advice for a pause that ended
-# in a partition, and a clock that jumps.
-QUICK_SEEDS = (*range(2), 35, 36, 34, 375, 222, 331, 406, 328, 350, 40_077, 50_188, 84_031, 84_013)
+# in a partition, a clock that jumps, a suspicion just after a report, and a restart of every node.
+QUICK_SEEDS = (0, 35, 36, 34, 375, 222, 331, 406, 328, 350, 40_077, 50_188, 84_031, 84_013, 85_030, 85_111)
 QUICK_SEEDS_WITH_PLACES = (35, 100)  # a region is isolated; a node has its own election timeout
 FULL_SEEDS_WITH_PLACES = range(40_000, 40_100)
 FULL_SEEDS = range(40_000, 40_300)
@@ -98,6 +98,7 @@ REWORDINGS = {
     "are_all_mentioned": ("narrator", r" Also active: .*", ""),
     "is_active": ("narrator", r"Also active: \w+", "Also active: reorder"),
     "are_cut_off_from_leader": ("narrator", r"Leader (n\d)", r"\1 is cut off. Leader \1"),
+    "is_no_rumor_spreading": ("pulse", r"◉ rumor \d/\d", "no rumor"),
     "has_write_rate": ("cards", r"\d+ writes/s", "90 writes/s"),
     "has_link_faults": ("cards", r"\d+% loss", "12% loss"),
     "has_skew": ("cards", r"clock \+", "clock -"),
