@@ -202,7 +202,9 @@ def _split_into_silences(
             yield _build_silence(segments, unsampled_us)
             segments = []
         for start_us, end_us in pairwise(sample.arrivals_us):
-            yield _build_silence([SilenceSegment(start_us, end_us, start_us, sample, False)])
+            paused_us = _measure_overlap_us(observer_outages, start_us, end_us)
+            since_us = start_us + paused_us
+            yield _build_silence([SilenceSegment(since_us, end_us, since_us, sample, False, paused_us)])
         if sample.silence_us != NO_HEARTBEAT:
             since_us = sample.lab_us - sample.silence_us
             if sample.arrivals_us:
@@ -213,6 +215,13 @@ def _split_into_silences(
         previous = sample
     if segments:
         yield _build_silence(segments)
+
+
+def _measure_overlap_us(outages: Sequence[Outage], start_us: Micros, end_us: Micros) -> Micros:
+    outage = find_overlapping_outage(outages, start_us, end_us)
+    if outage is None:
+        return 0
+    return min(end_us, outage.ended_us or end_us) - max(start_us, outage.began_us)
 
 
 def _build_last_segment(

@@ -48,6 +48,13 @@ def test_every_heartbeat_ends_a_silence() -> None:
     assert spans == [(at(950), at(1120)), (at(1120), at(1300)), (at(1300), at(1480)), (at(1480), at(1500))]
 
 
+def test_pause_of_the_observer_between_two_heartbeats_of_one_report_is_no_silence() -> None:
+    pause = [process(1100, "n1", "paused"), process(2100, "n1", "up")]
+    view = view_of([report(1000, 50, [50]), *pause, report(2200, 50, [1120, 50])])
+    lengths_ms = [silence.length_us // MS for silence in build_history(view, PAIR).silences]
+    assert lengths_ms == [130, 70, 50]
+
+
 def test_each_detector_convicts_at_its_own_limit() -> None:
     events = [report(1000, 0, [0]), *(report(1000 + ms, ms, alive=False) for ms in (500, 1000, 1500, 2000))]
     assert convictions_ms(events) == [{"akka": 406, "normal": 418, "timeout": 1000, "cassandra": 1842}]
