@@ -155,12 +155,17 @@ def explain_leader_change(trace: RunTrace, term: LeaderTerm | None, step: int, a
 
 
 def _explain_outage_start(trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros) -> Cause:
-    """Say why the leader stopped working. If it still has its role, that need not be why its followers timed out."""
+    """Say why the leader stopped working. A later crash, or the timeouts of its followers, may have another cause."""
     loss = explain_leader_change(trace, term, step, at_us)
-    if term is None or term.end is not None:
+    if term is None:
         return loss
-    disabled = _describe_disabled_leader(trace, term, step, at_us)
-    return loss if disabled.faults <= loss.faults else disabled
+    if term.end is None:
+        disabled = _describe_disabled_leader(trace, term, step, at_us)
+        return loss if disabled.faults <= loss.faults else disabled
+    if term.end.step_down is not None:
+        return loss
+    before_crash = _describe_disabled_leader(trace, term, term.end.step - 1, term.end.at_us - 1)
+    return loss if before_crash.faults <= loss.faults else before_crash.then(". Then ", loss)
 
 
 def _describe_disabled_leader(trace: RunTrace, term: LeaderTerm, step: int, at_us: Micros) -> Cause:

@@ -102,6 +102,12 @@ def test_outage_of_a_paused_leader_is_not_blamed_on_the_clocks_of_its_followers(
     assert_answer(debugger.execute("why no leader"), "… because n3 was paused (fault #1)…", (1,))
 
 
+def test_outage_that_began_before_the_leader_crashed_names_both_faults():
+    debugger = debug("at 1 partition followers > leader", "at 1.2 crash n3", until="1.45s")
+    cause = "a partition (fault #1) blocked n3's traffic with a majority. Then n3 was down (fault #2)"
+    assert_answer(debugger.execute("why no leader"), f"There has been no leader for D because {cause}…", (1, 2))
+
+
 def test_leader_that_cannot_commit():
     debugger = debug("at 1 disk followers hang", until="3s")
     cause = "too few nodes could write to disk: the disks of n1 and n2 hung (fault #1)"
