@@ -140,7 +140,8 @@ class Pattern(NamedTuple):
             if self.matches(write.coarse):
                 return True
             commands = tuple(_simplify(shape.partition(" ")[0]) for shape in write.sent)
-            if "(" not in self.text and not _simplify(self.text).startswith(commands):
+            has_operation = any("(" in shape for shape in write.sent)
+            if has_operation and "(" not in self.text and not _simplify(self.text).startswith(commands):
                 return False
         return self.matches_shapes(write.shapes) or self.matches_shapes(write.sent)
 

@@ -11,7 +11,13 @@ from cluster.user_systems.decoding.http_flags import describe_flags
 from cluster.user_systems.decoding.http_operations import ACTION_HEADERS, name_operations
 from cluster.user_systems.decoding.model import Description, Outcome, Reporter, Request, add_operation, check_backlog
 from cluster.user_systems.decoding.stream import KEPT_BYTES_MAX, Reading, Stream
-from cluster.user_systems.decoding.values import format_value, is_secret_name, is_whole, remove_ids
+from cluster.user_systems.decoding.values import (
+    format_value,
+    is_secret_name,
+    is_whole,
+    remove_ids,
+    remove_ids_undecoded,
+)
 
 REQUEST_LINE: Final = re.compile(rb"([A-Z-]{3,20}) (\S+) HTTP/1\.[01]\r?$")
 REDIRECTS: Final = (301, 302, 303, 307, 308)  # 304 only says that the caller's copy is current
@@ -101,7 +107,7 @@ class HttpDecoder:
             subject=subject,
             item=path if path != subject else "",  # without an ID, it may be a collection
             is_whole=is_whole(text),
-            coarse_shape=shape,
+            coarse_shape=f"{words[0]} {remove_ids_undecoded(path)}" if "%" in path else shape,
             operation=operation,
             is_housekeeping=operation in _HEALTH_OPERATIONS,
         )

@@ -144,6 +144,9 @@ class Reporter:
         """Return the next request, without reporting it."""
         clean_shape = partial(self.clean_shape, source=description.text)
         shape = clean_shape(description.shape)
+        coarse_shape = clean_shape(description.coarse_shape) if description.coarse_shape != description.shape else ""
+        if MASK in shape and "%" in coarse_shape and MASK not in coarse_shape:
+            coarse_shape = ""  # it has pieces of the encoded password
         text = shape
         item = ""
         if self._keeps_values:
@@ -162,7 +165,7 @@ class Reporter:
             is_whole=description.is_whole and _has_kept_all(text, description.text),
             has_fate=is_to_database and description.access in ("write", "call"),
             old_shape=clean_shape(description.old_shape),
-            coarse_shape=clean_shape(description.coarse_shape) if description.coarse_shape != description.shape else "",
+            coarse_shape=coarse_shape,
             script_hash=description.script_hash,
             operation=self._clean(description.operation),
             is_housekeeping=description.is_housekeeping,

@@ -150,8 +150,16 @@ def remove_ids(name: str) -> str:
     """Replace the IDs in a key or path with `?`."""
     if name.startswith("<binary "):  # allow(prose): the placeholder for a binary value
         return "<binary>"
-    replaced = _replace_encoded_ids(name) if "%" in name else _ID.sub("?", name)
-    return re.sub(r"\?(?:[-_.]*\?)+", "?", replaced.replace(MASK, "?"))
+    return _join_ids(_replace_encoded_ids(name) if "%" in name else _ID.sub("?", name))
+
+
+def remove_ids_undecoded(path: str) -> str:
+    """Return the path of a coarse shape, in which an escape such as `%20` counts as a part of an ID."""
+    return _join_ids(_ID.sub("?", path.replace("%40", "@")))
+
+
+def _join_ids(name: str) -> str:
+    return re.sub(r"\?(?:[-_.]*\?)+", "?", name.replace(MASK, "?"))
 
 
 def _replace_encoded_ids(name: str) -> str:

@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 import pytest
 
-from cluster.user_systems.application.patterns import Pattern
+from cluster.user_systems.application.patterns import Pattern, Write
 from tests.cluster.user_systems.decoding.conversations import (
     CLIENT,
     READY,
@@ -195,8 +195,17 @@ def test_percent_encoded_path_is_shown_as_it_was_sent(path, shape):
 
 @pytest.mark.parametrize("pattern", ["/caf%C3%A9/order%20?/pay", "/caf%C3%A9/order%2018/pay", "/café/order 18/pay"])
 def test_pattern_matches_a_percent_encoded_path(pattern):
-    assert Pattern(pattern).matches_shapes([decode_request(post("/caf%C3%A9/order%2017/pay", "")).shape])
+    assert Pattern(pattern).matches(Write.from_requests([decode_request(post("/caf%C3%A9/order%2017/pay", ""))], None))
     assert not Pattern(pattern).matches_shapes([decode_request(post("/caf%C3%A8/order%2017/pay", "")).shape])
+
+
+@pytest.mark.parametrize(
+    ("path", "stored"), [("/daily%20menu", "POST /daily%?"), ("/a%2Fb/ann%40example.com/7", "POST /a%?/?/?")]
+)
+def test_stored_repro_still_finds_a_percent_encoded_path(path, stored):
+    request = decode_request(post(path, ""))
+    assert request.coarse_shape == stored  # the key of a point is computed from it
+    assert Pattern(stored).matches_in_repro_13(Write.from_requests([request], None))
 
 
 def test_percent_encoded_token_without_a_digit_is_masked():
@@ -208,6 +217,7 @@ def test_shape_has_no_part_of_a_password_that_ends_like_an_id(password):
     path = f"/doors/{quote(password)}"
     request = decode_request(post(path, ""), passwords=[password])
     assert (request.text, request.shape, request.subject) == ("POST /doors/***", "POST /doors/***", "/doors/***")
+    assert "open" not in request.coarse_shape
     other = decode_request(post(path.replace("42", "7"), ""), passwords=[password])
     assert other.shape == f"POST {path.replace('42', '?')}"
 
