@@ -271,7 +271,8 @@ def describe_blockers(blockers: Iterable[Blocker], messages: str | Callable[[set
         else:
             nodes = join_words(sorted_by_number(blocker.node for blocker in group))
             text = _NODE_TEXTS[kind][len(group) > 1].format(nodes=nodes, fault=_cite(faults))
-        cause = cause.then(", and " if position == len(groups) else ", ", Cause(text, faults))
+        continues_list = _NODE_NAME.match(cause.text.rpartition(" ")[2]) and _NODE_NAME.match(text)  # "n4, n5 was"
+        cause = cause.then(", and " if position == len(groups) or continues_list else ", ", Cause(text, faults))
     return cause
 
 

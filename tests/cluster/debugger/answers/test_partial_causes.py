@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.debugger.blockers import Blocker, describe_blockers
 from cluster.debugger.debugger import ReadOnlyDebugger
 from cluster.debugger.gossip.claims import GossipLost
 from cluster.sim.branches.branch import Branch
@@ -48,3 +49,11 @@ def test_lost_gossip_is_the_reply_path_only_if_its_sender_lacks_the_heartbeat(mu
     claims = [reason.claim for reason in debugger.execute("why n1 suspected by n3").reasons]
     [lost] = [claim for claim in claims if isinstance(claim, GossipLost) and claim.node == muted]
     assert (lost.losses.senders, lost.is_reply_path) == ((muted,), is_reply_path)
+
+
+def test_node_that_begins_a_clause_does_not_continue_a_list_of_nodes():
+    found = [Blocker("cut", fault=1), Blocker("paused", "n5", 2), Blocker("down", "n5", 3)]
+    assert describe_blockers(found, "n2's traffic with n3 and n4").text == (
+        "a partition (fault #1) blocked n2's traffic with n3 and n4, and n5 was paused (fault #2), "
+        "and n5 was down (fault #3)"
+    )
