@@ -191,6 +191,7 @@ def _split_into_silences(
         is_same_process = previous is not None and sample.epoch == previous.epoch
         is_continuous = previous is not None and _is_continuous(previous, sample, observer_outages)
         unsampled_us = 0
+        pause = None
         if previous is not None and is_same_process and sample.arrivals_us:
             pause = _find_first_outage(observer_outages, previous, sample)
             if _lists_every_heartbeat(previous, sample, pause):
@@ -202,7 +203,7 @@ def _split_into_silences(
             yield _build_silence(segments, unsampled_us)
             segments = []
         for start_us, end_us in pairwise(sample.arrivals_us):
-            paused_us = _measure_overlap_us(observer_outages, start_us, end_us)
+            paused_us = _measure_overlap_us(pause, start_us, end_us) if pause else 0
             since_us = start_us + paused_us
             yield _build_silence([SilenceSegment(since_us, end_us, since_us, sample, False, paused_us)])
         if sample.silence_us != NO_HEARTBEAT:
@@ -217,11 +218,8 @@ def _split_into_silences(
         yield _build_silence(segments)
 
 
-def _measure_overlap_us(outages: Sequence[Outage], start_us: Micros, end_us: Micros) -> Micros:
-    outage = find_overlapping_outage(outages, start_us, end_us)
-    if outage is None:
-        return 0
-    return min(end_us, outage.ended_us or end_us) - max(start_us, outage.began_us)
+def _measure_overlap_us(outage: Outage, start_us: Micros, end_us: Micros) -> Micros:
+    return max(0, min(end_us, outage.ended_us or end_us) - max(start_us, outage.began_us))
 
 
 def _build_last_segment(

@@ -55,6 +55,12 @@ def test_pause_of_the_observer_between_two_heartbeats_of_one_report_is_no_silenc
     assert lengths_ms == [130, 70, 50]
 
 
+def test_earlier_pause_does_not_shorten_a_silence_that_a_clock_jump_has_stretched() -> None:
+    pause = [process(5100, "n1", "paused"), process(5300, "n1", "up")]
+    view = view_of([*pause, report(7000, 50, [50]), report(7200, 50, [5100, 50])])
+    assert 5050 * MS in [silence.length_us for silence in build_history(view, PAIR).silences]
+
+
 def test_each_detector_convicts_at_its_own_limit() -> None:
     events = [report(1000, 0, [0]), *(report(1000 + ms, ms, alive=False) for ms in (500, 1000, 1500, 2000))]
     assert convictions_ms(events) == [{"akka": 406, "normal": 418, "timeout": 1000, "cassandra": 1842}]
