@@ -31,5 +31,6 @@ class ShapeNumbers:
         if number == 1:
             return request
         # The points of older repros count all requests with the same mask.
+        shape_14 = request.shape_14 or request.shape
         coarse_shape = request.coarse_shape or request.shape
-        return replace(request, shape=f"{request.shape} #{number}", coarse_shape=coarse_shape)
+        return replace(request, shape=f"{request.shape} #{number}", shape_14=shape_14, coarse_shape=coarse_shape)

@@ -51,6 +51,7 @@ class Write(NamedTuple):
     sent: tuple[str, ...]
     old_shapes: tuple[str, ...]  # `shapes`, as old repros know them
     coarse: Write | None = None  # the same write with its coarse shapes, if those differ
+    in_14: Write | None = None  # the same write with its shapes 14, if those differ
     unmasked: Write | None = None  # the same write with the secrets in its shapes, if it has any; only for matching
 
     @classmethod
@@ -69,6 +70,9 @@ class Write(NamedTuple):
         coarse_shapes = [each.coarse_shape or each.shape for each in requests]
         old_shapes = [each.old_shape or each.coarse_shape or each.shape for each in requests]
         write = cls._build_with_coarse(shapes, coarse_shapes, previous, old_shapes)
+        if any(each.shape_14 for each in requests):
+            shapes_14 = [each.shape_14 or each.shape for each in requests]
+            write = write._replace(in_14=cls._build_with_coarse(shapes_14, coarse_shapes, previous, ()))
         unmasked_previous = previous and previous.unmasked
         if not unmasked_previous and not any(each.unmasked_shape for each in requests):
             return write
@@ -129,18 +133,21 @@ class Pattern(NamedTuple):
     def matches_point(self, point: Point) -> bool:
         if self.point is None:
             return False
-        if point.coarse is not None and point.coarse.key == self.point.key:
-            point = point.coarse
-        return point.key == self.point.key and point.occurrence >= self.point.occurrence
+        for each in (point, *point.earlier):
+            if each.key == self.point.key:
+                return each.occurrence >= self.point.occurrence
+        return False
 
     def matches(self, write: Write) -> bool:
         if write.unmasked is not None and self.matches(write.unmasked):
+            return True
+        if write.in_14 is not None and self.matches(write.in_14):
             return True
         if write.coarse is not None:
             if self.matches(write.coarse):
                 return True
             commands = tuple(_simplify(shape.partition(" ")[0]) for shape in write.sent)
-            has_operation = any("(" in shape for shape in write.sent)
+            has_operation = "".join(write.sent).count("(") > "".join(write.coarse.sent).count("(")
             if has_operation and "(" not in self.text and not _simplify(self.text).startswith(commands):
                 return False
         return self.matches_shapes(write.shapes) or self.matches_shapes(write.sent)

@@ -20,13 +20,14 @@ _KEYS_MAX: Final = 10_000  # a plain word in a key or a path makes a new shape
 class Point(NamedTuple):
     """`occurrence` counts from 1, over all programs of the caller's table. `replies` precede the write.
 
-    `coarse` is the same place by the coarse shapes (see `cluster.user_systems.decoding`), if that has another key.
+    `earlier` has the same place by the shapes of older repros (see `cluster.user_systems.decoding`), if those give
+    other keys.
     """
 
     key: str
     occurrence: int
     replies: str = NO_REPLIES
-    coarse: Point | None = None
+    earlier: tuple[Point, ...] = ()
 
 
 NO_POINT: Final = Point("", 0)

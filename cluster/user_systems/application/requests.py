@@ -117,7 +117,8 @@ class RequestReader:
         self._pending: dict[int, Exchange] = {}  # by their numbers on the connection
         self._last_write: Write | None = None
         self._transaction_shapes: dict[str, None] = {}  # of the latest write, and the earlier ones of its transaction
-        self._coarse_shapes: dict[str, None] = {}  # of the same requests
+        self._shapes_14: dict[str, None] = {}  # of the same requests
+        self._coarse_shapes: dict[str, None] = {}
         self._replies = NO_REPLIES  # to those requests
         self._has_sent_last = False
         self._loss: RequestLoss = ""
@@ -196,17 +197,17 @@ class RequestReader:
             return NO_POINT
         if not self._is_in_transaction or len(self._coarse_shapes) > _TRANSACTION_SHAPES_MAX:
             self._transaction_shapes = {}
+            self._shapes_14 = {}
             self._coarse_shapes = {}
             self._replies = NO_REPLIES
         for request in requests:
             self._transaction_shapes[request.shape] = None
+            self._shapes_14[request.shape_14 or request.shape] = None
             self._coarse_shapes[request.coarse_shape or request.shape] = None
         caller, target = self._tally.name_tables(self._route)
-        coarse = self._points.count(compute_key(caller, target, self._coarse_shapes), self._replies)
-        if self._transaction_shapes == self._coarse_shapes:
-            return coarse
-        point = self._points.count(compute_key(caller, target, self._transaction_shapes), self._replies)
-        return point._replace(coarse=coarse)
+        versions = dict.fromkeys(map(tuple, (self._transaction_shapes, self._shapes_14, self._coarse_shapes)))
+        point, *earlier = (self._points.count(compute_key(caller, target, each), self._replies) for each in versions)
+        return point._replace(earlier=tuple(earlier))
 
     def _discard(self, requests: Sequence[Request], now_us: Micros) -> None:
         numbers = {request.number for request in requests}

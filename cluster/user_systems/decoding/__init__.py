@@ -23,8 +23,9 @@ Terms:
   `UPDATE jobs SET done = ? WHERE id = ?`. A plain word in a key or path, as in `user:alice`, is part of the shape.
 - *Operation*: what a request asks of a path or a script that serves several purposes, such as a JSON-RPC method. It
   ends the shape, as in `POST /rpc (charge)`.
-- *Coarse shape*: the shape that repros of format 13 and their cells' names have. It lacks the operation, and
-  replaces the percent-encoded characters of a path like an ID, as format 14 does too.
+- *Shape 14*: the shape that repros of format 14 have. It replaces the percent-encoded characters of a path or a key
+  like an ID, as in `POST /daily%? (charge)`.
+- *Coarse shape*: the shape that repros of format 13 and their cells' names have. It also lacks the operation.
 - *Opaque*: not decoded any further, such as TLS or malformed data. Unanswered requests then get no more events.
 
 Invariants:

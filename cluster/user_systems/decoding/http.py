@@ -97,6 +97,7 @@ class HttpDecoder:
         path = url.partition("?")[0]
         subject = remove_ids(path)
         shape = f"{words[0]} {subject}"
+        coarse_shape = f"{words[0]} {remove_ids_undecoded(path)}" if "%" in path else shape
         text = " ".join(filter(None, words))
         is_routine = bool(_HEALTH_CHECK.fullmatch(shape))
         may_be_long_poll = method == b"GET" and not is_routine
@@ -107,7 +108,8 @@ class HttpDecoder:
             subject=subject,
             item=path if path != subject else "",  # without an ID, it may be a collection
             is_whole=is_whole(text),
-            coarse_shape=f"{words[0]} {remove_ids_undecoded(path)}" if "%" in path else shape,
+            shape_14=add_operation(coarse_shape, operation),
+            coarse_shape=coarse_shape,
             operation=operation,
             is_housekeeping=operation in _HEALTH_OPERATIONS,
         )

@@ -42,6 +42,7 @@ class Description(NamedTuple):
     item: str = ""
     is_whole: bool = True
     old_shape: str = ""
+    shape_14: str = ""
     coarse_shape: str = ""
     script_hash: str = ""
     operation: str = ""
@@ -63,6 +64,7 @@ class Request(Struct, frozen=True):
     is_whole: bool = False
     has_fate: bool = False  # it may write to a database, so a `Settlement` follows
     old_shape: str = ""  # what the patterns of repros up to format 12 expect, if that differs
+    shape_14: str = ""
     coarse_shape: str = ""
     script_hash: str = ""
     operation: str = ""
@@ -144,9 +146,6 @@ class Reporter:
         """Return the next request, without reporting it."""
         clean_shape = partial(self.clean_shape, source=description.text)
         shape = clean_shape(description.shape)
-        coarse_shape = clean_shape(description.coarse_shape) if description.coarse_shape != description.shape else ""
-        if MASK in shape and "%" in coarse_shape and MASK not in coarse_shape:
-            coarse_shape = ""  # it has pieces of the encoded password
         text = shape
         item = ""
         if self._keeps_values:
@@ -165,7 +164,8 @@ class Reporter:
             is_whole=description.is_whole and _has_kept_all(text, description.text),
             has_fate=is_to_database and description.access in ("write", "call"),
             old_shape=clean_shape(description.old_shape),
-            coarse_shape=coarse_shape,
+            shape_14=self._clean_earlier_shape(description.shape_14, description, shape),
+            coarse_shape=self._clean_earlier_shape(description.coarse_shape, description, shape),
             script_hash=description.script_hash,
             operation=self._clean(description.operation),
             is_housekeeping=description.is_housekeeping,
@@ -174,6 +174,15 @@ class Reporter:
             coarse_shape = description.coarse_shape or description.shape
             request = replace(request, unmasked_shape=description.shape, unmasked_coarse_shape=coarse_shape)
         return request
+
+    def _clean_earlier_shape(self, earlier: str, description: Description, shape: str) -> str:
+        """Return the shape of an earlier format of repro, or "" if it is the same. `shape` is the clean one."""
+        if not earlier or earlier == description.shape:
+            return ""
+        earlier = self.clean_shape(earlier, description.text)
+        if MASK in shape and "%" in earlier and MASK not in earlier:
+            return ""  # it has pieces of the encoded password
+        return earlier
 
     def report(self, request: Request) -> Request:
         self._sent_count += 1

@@ -86,6 +86,7 @@ class RedisDecoder:
         self.fates = RedisFates(reporter)
         self._pending = deque[_Pending]()
         self._queued: list[str] | None = None  # the distinct shapes since MULTI
+        self._queued_14: list[str] = []
         self._queued_coarse: list[str] = []
         self._queued_secret_name = ""  # of a command since MULTI that returns stored data
         # In RESP2, a published message looks like a reply. Redis counts the shard channels apart from the others.
@@ -116,19 +117,23 @@ class RedisDecoder:
         command = describe_command(words)
         text = command.text
         shape = add_operation(command.shape, command.operation)
+        shape_14 = add_operation(command.shape_14, command.operation)
         coarse_shape = command.coarse_shape
         name, *rest = command.shape.split()
         if name in _UNPAIRED or (name, *rest) == ("CLIENT", "REPLY"):
             return False
         if name == "EXEC" and self._queued:
             text = shape = f"EXEC ({', '.join(self._queued)})"
+            shape_14 = f"EXEC ({', '.join(self._queued_14)})"
             coarse_shape = f"EXEC ({', '.join(self._queued_coarse)})"
         executed = (self._queued or []) if name == "EXEC" else [shape]
         if name in ("MULTI", "EXEC", "DISCARD", "RESET"):
             self._queued = [] if name == "MULTI" else None
+            self._queued_14 = []
             self._queued_coarse = []
         elif self._queued is not None:
             _add_shape(self._queued, shape)
+            _add_shape(self._queued_14, shape_14)
             _add_shape(self._queued_coarse, coarse_shape)
         check_backlog(self._pending)
         subject, item = _find_key(text, name, rest)
@@ -143,6 +148,7 @@ class RedisDecoder:
             subject=subject,
             item=item,
             is_whole=is_whole(text),
+            shape_14=shape_14,
             coarse_shape=coarse_shape,
             script_hash=command.script_hash,
             operation=command.operation,

@@ -2,12 +2,12 @@
 
 import hashlib
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, cycle
 from typing import NamedTuple
 
 from cluster.server_file.passwords import MASK
-from cluster.user_systems.decoding.values import format_value, is_secret_name, remove_ids
+from cluster.user_systems.decoding.values import format_value, is_secret_name, remove_ids, remove_ids_undecoded
 
 _NAME = re.compile(rb"[A-Za-z][\w.-]{0,40}")
 _WITH_SUBCOMMAND = (
@@ -55,10 +55,11 @@ _RANDOM_FIELD = re.compile(rb"(?=\D*\d)[\w+/=-]{20,}")  # as in `HSET tokens TOK
 
 
 class Command(NamedTuple):
-    """`shape` does not have the `operation` yet. `script_hash` is that of the script that it sends."""
+    """The shapes do not have the `operation` yet. `script_hash` is that of the script that it sends."""
 
     text: str
     shape: str
+    shape_14: str
     coarse_shape: str
     operation: str = ""
     script_hash: str = ""
@@ -70,7 +71,7 @@ def describe_command(words: Sequence[bytes]) -> Command:
     name, arguments = words[0].decode().upper(), words[1:]
     shown = _hide_credentials(name, _format_by_role(arguments, _list_roles(name, arguments)))
     if not shown or name in _WITHOUT_KEY:
-        return Command(" ".join([name, *shown]), name, name)
+        return Command(" ".join([name, *shown]), name, name, name)
     operation = script_hash = ""
     if name in _WITH_SUBCOMMAND:
         name, shown, keys = f"{name} {shown[0].upper()}", shown[1:], []
@@ -87,14 +88,16 @@ def describe_command(words: Sequence[bytes]) -> Command:
         keys = next((shown[index + 1 :] for index, word in enumerate(shown) if word.upper() == "STREAMS"), [])
     else:
         keys = shown[_KEY_POSITIONS.get(name, 0) :]
-    shape = coarse_shape = _build_shape(name, keys)
+    shape_14 = coarse_shape = _build_shape(name, keys, remove_ids_undecoded)
     if name in _WITH_KEY_COUNT:
-        shape = _build_shape(name, keys[1:])
-    return Command(" ".join([name, *shown]), shape, coarse_shape, operation, script_hash)
+        keys = keys[1:]
+        shape_14 = _build_shape(name, keys, remove_ids_undecoded)
+    shape = _build_shape(name, keys, remove_ids) if keys and "%" in keys[0] else shape_14
+    return Command(" ".join([name, *shown]), shape, shape_14, coarse_shape, operation, script_hash)
 
 
-def _build_shape(name: str, keys: Sequence[str]) -> str:
-    return " ".join([name, *map(remove_ids, keys[:1])])
+def _build_shape(name: str, keys: Sequence[str], remove: Callable[[str], str]) -> str:
+    return " ".join([name, *map(remove, keys[:1])])
 
 
 def _find_operation(shown: Sequence[str]) -> str:

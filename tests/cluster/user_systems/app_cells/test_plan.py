@@ -14,7 +14,7 @@ from cluster.user_systems.app_cells.plan import build_plan
 from cluster.user_systems.app_cells.runs import Fault
 from cluster.user_systems.application.points import compute_key
 from tests.cluster.user_systems.app_cells.traffic import FILE, USER, WORKER, Traffic, find_cell
-from tests.cluster.user_systems.decoding.conversations import resp
+from tests.cluster.user_systems.decoding.conversations import post, resp
 
 DEBIT = "UPDATE accounts SET balance = balance - 1 WHERE id = 7"
 
@@ -193,6 +193,34 @@ def test_unknown_name_is_an_error_that_lists_the_rows():
 def test_point_of_an_earlier_release_counts_all_requests_with_its_coarse_shape(point, text):
     fault = Fault(verb="lose-response", targets=(WORKER,), after=f"label {point}", at_us=0, tail_us=0)
     assert [struck for _, struck in send_similar_requests(Traffic(fault)).struck] == [text]
+
+
+def send_encoded_requests(traffic):
+    for dish in ("menu", "special"):
+        for operation in ("fetch", "ack"):
+            body = f'{{"jsonrpc": "2.0", "method": "{operation}"}}'
+            traffic.talk(post(f"/daily%20{dish}", body), b"HTTP/1.1 204 No Content\r\n\r\n")
+            traffic.call("FCALL", "pay", "1", f"daily%20{dish}", operation)
+        traffic.call("GET", f"daily%20{dish}")
+        traffic.talk(resp("MULTI") + resp("DEL", f"stale%20{dish}") + resp("EXEC"), b"+OK\r\n+QUEUED\r\n*1\r\n:1\r\n")
+    return traffic
+
+
+@pytest.mark.parametrize(
+    ("shapes", "struck"),
+    [
+        (["POST /daily%? (ack)"], "POST /daily%20{} (ack)"),
+        (["FCALL pay daily%? (ack)"], "FCALL pay daily%20{} ack"),
+        (["GET daily%?"], "GET daily%20{}"),
+        (["MULTI", "DEL stale%?", "EXEC (DEL stale%?)"], "EXEC (DEL stale%20{})"),
+    ],
+)
+def test_point_and_pattern_of_repro_14_find_their_percent_encoded_request(shapes, struck):
+    point = f"label @{compute_key('worker', 'db', shapes)}/2"
+    for after, dish in ((shapes[-1], "menu"), (point, "special")):
+        fault = Fault(verb="lose-response", targets=(WORKER,), after=after, at_us=0, tail_us=0)
+        [(_, text)] = send_encoded_requests(Traffic(fault)).struck
+        assert text.startswith(struck.format(dish))
 
 
 QUEUES = ("made-up-first", "made-up-second")
