@@ -166,7 +166,7 @@ class _Checked(NamedTuple):
     metavar="VALUE",
     help="Initial value of every key, such as 0, '\"text\"' or nil.  [default: unknown]",
 )
-@click.option("--strict", is_flag=True, help="Also fail on oddities that lose no data, such as a duplicate.")
+@click.option("--strict", is_flag=True, help="Also fail on a warning, such as a duplicate element.")
 @log_test_option
 @click.option(
     "--json",

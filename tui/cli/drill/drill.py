@@ -124,7 +124,8 @@ In a terminal you respond from the on-call console (or a text prompt, with --lin
 With --json, the console still opens on your terminal, and standard output receives only the result.
 
 Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctly diagnosed (with --servers, also data
-lost, a damaged cluster or the cause still present), 2 usage error, 3 not scored or ended early, 4 environment failure.
+lost, access opened, a damaged cluster or the cause still present), 2 usage error, 3 not scored, not verified or ended
+early, 4 environment failure.
 """
 
 

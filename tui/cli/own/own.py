@@ -92,7 +92,7 @@ Guide to servers: {locate_page("docs/guides/servers.md")}
 \b
 Exit codes:
   0  passed
-  1  violation, protocol error, missed expectation, or an oddity with --strict
+  1  violation, protocol error, missed expectation, or a warning with --strict
   2  usage error
   3  inconclusive, or too little activity to check (vacuous)
   4  node or server startup failure or environment failure
@@ -221,7 +221,7 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
     "[default: 10s; servers: as in FILE.toml, or 30s; ADDRESS: 3s]",
 )
 @own_options.invariant_option
-@click.option("--strict", is_flag=True, help="Fail the run on an oddity, such as a second response.")
+@click.option("--strict", is_flag=True, help="Fail the run on a warning, such as a second response.")
 @click.option("--param", multiple=True, metavar="NAME=VALUE", help="Set a parameter of the server file. Repeatable.")
 @click.option(
     "--proxy-port",
