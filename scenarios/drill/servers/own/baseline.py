@@ -45,6 +45,14 @@ class TableUsage(NamedTuple):
     has_inserts: bool
 
 
+class Endpoint(NamedTuple):
+    """A kind of HTTP request. `rate` is 0 unless it is sent steadily."""
+
+    route: Route
+    shape: str
+    rate: float
+
+
 class Baseline(msgspec.Struct, frozen=True, kw_only=True):
     """The measurements of a run without faults.
 
@@ -66,6 +74,7 @@ class Baseline(msgspec.Struct, frozen=True, kw_only=True):
     redirecting_routes: frozenset[Route]
     background: dict[Kind, float]
     tables: tuple[TableUsage, ...]
+    endpoints: tuple[Endpoint, ...] = ()
 
     @property
     def customer_routes(self) -> dict[Route, RouteUsage]:
@@ -116,6 +125,7 @@ def measure_baseline(calls: Sequence[Call], drivers: Collection[str], began_s: f
         redirecting_routes=frozenset(call.route for call in calls if call.is_redirect),
         background=background,
         tables=_list_tables(calls, period),
+        endpoints=_list_endpoints(calls, period),
     )
 
 
@@ -173,6 +183,14 @@ def _follow_calls(starts: Sequence[str], routes: Collection[Route]) -> list[str]
         targets = sorted(route.target for route in routes if route.caller == caller)
         reached += [target for target in targets if target not in reached]
     return reached
+
+
+def _list_endpoints(calls: Sequence[Call], period: _Period) -> tuple[Endpoint, ...]:
+    requests = defaultdict[tuple[Route, str], list[Call]](list)
+    for call in calls:
+        if call.record.http_status:
+            requests[call.route, call.record.coarse_shape or call.record.shape].append(call)
+    return tuple(Endpoint(*key, period.measure_steady_rate(requests[key])) for key in sorted(requests))
 
 
 def _list_tables(calls: Sequence[Call], period: _Period) -> tuple[TableUsage, ...]:
