@@ -204,12 +204,6 @@ TABLES: dict[str, Callable[[], Iterable[str]]] = {
     "lost vote": lambda: _debugged(
         "7 -n 3 --calm", "to 1s", "crash leader for 2s", "to role leader", "why", "drop", "compare"
     ),
-    "no leader": lambda: _debugged(
-        "7 -n 3 --calm", "to 1s", "disk followers slow 200ms", "crash leader", "to 4s", "why no leader"
-    ),
-    "blame": lambda: _debugged(
-        "3 --break credit_acks_to_wrong_follower --faults crash,partition --steps 3000", "blame"
-    ),
 }
 
 

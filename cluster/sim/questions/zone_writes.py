@@ -21,7 +21,10 @@ _DIFFERENCE_SHARE_MIN: Final = 0.05
 
 
 class WriteTimer:
-    """Times the writes that begin and end between two times. Feed it the history in time order."""
+    """Times the writes that begin and end between two times. Feed it the history in time order.
+
+    A client's first write to a new leader includes the search for it, so it counts only if its zone has no other.
+    """
 
     def __init__(self, start_us: Micros, end_us: Micros) -> None:
         self._start_us = start_us
