@@ -4,5 +4,5 @@ A *plan* holds the user's options. From it, each seed chooses a *setup*: the exp
 conditions of one run. The *driver* runs a setup, and gives one node at a time a *turn*. A *finding* is one kind of
 failure that a run showed.
 
-Read `setup` and `driver` first. docs/internals/architecture.md lists the packages in import order.
+Read `setup` and `driver` first. `.importlinter` lists the packages in import order.
 """

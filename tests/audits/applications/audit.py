@@ -2,6 +2,10 @@
 
 To read the misses of variants 0 to 159, run `python -m tests.audits.applications.audit 0 160`. With `--out FOLDER`,
 each run's files and report stay in a folder of its own, and a second audit repeats only the runs without a report.
+
+A correct variant must pass, at most after the audit adds the line that its finding quotes. The audit also counts broken
+variants that pass, get only `UNKNOWN`, or fail for another reason. A `✓` in a cell that stops the shop for good is an
+error too, whatever the verdict.
 """
 
 import argparse

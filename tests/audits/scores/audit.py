@@ -1,4 +1,7 @@
-"""Runs each action between two inventories, and scores a perfect response with the harm that is found."""
+"""Runs each action between two inventories, and scores a perfect response with the harm that is found.
+
+An action is a shell command that loses data, opens access or is harmless. It must get the cap that its label calls for.
+"""
 
 import sys
 import tempfile
