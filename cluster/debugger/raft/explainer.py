@@ -11,7 +11,7 @@ from cluster.core.raft.messages import AppendEntriesResponse, RaftMessage, Reque
 from cluster.core.types import Micros, NodeId
 from cluster.debugger.answers.silence import gap_claims
 from cluster.debugger.blockers import Cause
-from cluster.debugger.claims import Claim, InputHandled, Lack, MessageSummary, Outage
+from cluster.debugger.claims import Claim, InputHandled, Lack, MessageSummary
 from cluster.debugger.explainer import Causes, Explainer, StateListing, SuggestedStep, ViolationQuery
 from cluster.debugger.raft import rendering  # noqa: F401 - registers the text of the claims
 from cluster.debugger.raft.campaigns import list_campaign_outcome
@@ -23,7 +23,7 @@ from cluster.debugger.raft.elections import explain_role_change, find_turn_that_
 from cluster.debugger.raft.entries import first_step_with_entry
 from cluster.debugger.raft.log_replay import LogReplay
 from cluster.debugger.raft.nodes import explain_raft_violation, silent_peers_of_leader
-from cluster.debugger.raft.outages import explain_lack, explain_outage
+from cluster.debugger.raft.outages import explain_lack, explain_missed_expectation
 from cluster.debugger.raft.patterns import RAFT_EVENTS, RAFT_MESSAGES
 from cluster.debugger.raft.recorded_log import describe_recorded_log
 from cluster.debugger.raft.summaries import (
@@ -35,7 +35,6 @@ from cluster.debugger.raft.summaries import (
 from cluster.debugger.raft.vote_rejections import explain_newest_rejection
 from cluster.debugger.search.patterns import Pattern, resolve_targets
 from cluster.debugger.traces.trace import RunTrace
-from cluster.scripts.expectation import WRITES_STOPPED_US
 from cluster.telemetry.event_types.violations import EXPECTED_LEADER, EXPECTED_WRITES
 from cluster.telemetry.tracing.input_kinds import MESSAGE_FIELDS
 from cluster.telemetry.tracing.turns import FIELDS, INITIAL_FIELD_VALUES, SentMessage, TraceReport, Turn
@@ -105,12 +104,9 @@ class RaftExplainer(Explainer):
     ) -> list[Claim] | None:
         """List the outage behind a missed expectation, or the requests, states and faults behind a violation."""
         if violation.detail.expected in (EXPECTED_LEADER, EXPECTED_WRITES):
-            outage = explain_outage(trace, Lack(violation.detail.expected), violation.step, violation.at_us)
-            # A gap in the writes is reported when it is long enough, or when it ends. Other past outages do not matter.
-            if outage and isinstance(first := outage[0], Outage):
-                is_recent = first.lacks is Lack.WRITES and violation.at_us - first.at_us < WRITES_STOPPED_US
-                if is_recent or not first.is_over:
-                    return outage
+            lacks = Lack(violation.detail.expected)
+            if outage := explain_missed_expectation(trace, lacks, violation.step, violation.at_us):
+                return outage
         return explain_raft_violation(trace, violation, nodes)
 
     def explain_outage(self, trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> Sequence[Claim]:

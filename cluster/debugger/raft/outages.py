@@ -4,7 +4,6 @@ If a question comes when there is no outage, it is about the last one. Clients t
 """
 
 from itertools import pairwise
-from typing import Final
 
 from cluster.core.types import Micros
 from cluster.debugger.answers.claim_builders import build_turn_or_gap_claim
@@ -19,14 +18,19 @@ from cluster.debugger.raft.leader_terms import (
     list_voters,
 )
 from cluster.debugger.raft.missing_leader import find_disabling_blockers, find_own_disk_faults
-from cluster.debugger.raft.stalled_writes import find_stall_min_us, is_idle, list_write_commits
+from cluster.debugger.raft.stalled_writes import (
+    LONG_WAIT_STALLS,
+    find_stall_min_us,
+    is_backlogged,
+    is_idle,
+    list_write_commits,
+)
 from cluster.debugger.raft.summaries import build_node_status
 from cluster.debugger.traces.trace import RunTrace
+from cluster.scripts.expectation import WRITES_STOPPED_US
 from cluster.telemetry.events import ENDED_WITH_LAB, FaultEnded, ProcessChanged
 from cluster.telemetry.tracing.input_kinds import TRACE_STARTED
 from cluster.telemetry.tracing.turns import Turn
-
-_GAP_STALLS: Final = 3  # a past gap between two commits is worth an answer from this many shortest stalls on
 
 
 def explain_lack(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> list[Claim]:
@@ -54,9 +58,37 @@ def _exclude_shutdown(trace: RunTrace, step: int, at_us: Micros) -> tuple[int, M
 
 def explain_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> list[Claim]:
     """List the outage at `step` or else the last one, its start, and the voters' states. Return [] if there is none."""
-    outage = _find_outage(trace, lacks, step, at_us) if trace.turns and trace.turns[0].step <= step else None
-    if outage is None:
+    outage = _find_outage(trace, lacks, step, at_us)
+    return [] if outage is None else _list_evidence(trace, outage)
+
+
+def explain_missed_expectation(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> list[Claim]:
+    """Like `explain_outage`, for the outage because of which `expect leader` or `expect writes` has just failed."""
+    outage = _find_outage(trace, lacks, step, at_us)
+    if outage is not None and not outage.is_over:
+        return _list_evidence(trace, outage)
+    if lacks is Lack.LEADER:
         return []
+    # A gap in the writes is reported when it is long enough, or when it ends. Other past outages do not matter.
+    since_us = at_us - WRITES_STOPPED_US
+    if outage is None or outage.at_us <= since_us:
+        outage = _find_longest_gap(trace, step, since_us)
+    return [] if outage is None else _list_evidence(trace, outage)
+
+
+def _find_longest_gap(trace: RunTrace, step: int, since_us: Micros) -> Outage | None:
+    """Return the longest stall that has ended since then. An expectation can be shorter than a long wait."""
+    gaps = [(earlier, later) for earlier, later in pairwise(list_write_commits(trace, step)) if later.at_us > since_us]
+    if not gaps:
+        return None
+    earlier, later = max(gaps, key=lambda gap: gap[1].at_us - gap[0].at_us)
+    if later.at_us - earlier.at_us < find_stall_min_us(trace, later.step):
+        return None
+    outage = Outage(later.step, Lack.WRITES, later.at_us, is_over=True)
+    return None if is_idle(trace, outage) else outage
+
+
+def _list_evidence(trace: RunTrace, outage: Outage) -> list[Claim]:
     term = find_newest_term(trace, outage.last_step)
     answer: list[Claim] = [outage]
     voters = list_voters(trace, "" if term is None else term.leader, outage.step)
@@ -64,7 +96,7 @@ def explain_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> li
     turns = [] if term is None else list_candidacies(trace, term.term, outage.step)
     if term is not None and term.end is not None and term.end.step_down is not None:
         turns.insert(0, term.end.step_down)
-    if lacks is Lack.WRITES:
+    if outage.lacks is Lack.WRITES:
         turns = [*list_write_commits(trace, outage.last_step)[-1:], *turns]
     answer += [build_turn_or_gap_claim(trace, turn) for turn in (*turns[:2], *turns[2:][-1:])[::-1]]
     # What the nodes did while there was a leader does not matter.
@@ -76,6 +108,8 @@ def explain_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> li
 
 
 def _find_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> Outage | None:
+    if not trace.turns or trace.turns[0].step > step:
+        return None
     term = find_newest_term(trace, step)
     if term is None or term.end is not None or find_disabling_blockers(trace, term, step, at_us):
         return Outage(step, lacks, at_us, is_over=False)
@@ -87,11 +121,11 @@ def _find_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> Outa
     commits = list_write_commits(trace, step)
     present = Outage(step, lacks, at_us, is_over=False)
     is_quiet = not commits or at_us - commits[-1].at_us >= find_stall_min_us(trace, step)
-    if is_quiet and not is_idle(trace, present):
+    if (is_quiet and not is_idle(trace, present)) or is_backlogged(trace, step, at_us):
         return present
     for earlier, later in reversed(list(pairwise(commits))):
         past = Outage(later.step, lacks, later.at_us, is_over=True)
-        is_long = later.at_us - earlier.at_us >= _GAP_STALLS * find_stall_min_us(trace, later.step)
+        is_long = later.at_us - earlier.at_us >= LONG_WAIT_STALLS * find_stall_min_us(trace, later.step)
         if _is_across_terms(trace, earlier, later) or (is_long and _was_held_up(trace, earlier, later)):
             return past
     return present if is_quiet else None

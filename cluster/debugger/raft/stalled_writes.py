@@ -34,6 +34,9 @@ from cluster.text.durations import format_duration
 
 # A healthy cluster commits an entry, and a busy one the next, in a small part of this time.
 _STALL_MIN_US: Final[Micros] = 100 * MS
+LONG_WAIT_STALLS: Final = (
+    3  # unless writes are missing now, a wait is worth an answer from this many shortest stalls on
+)
 
 
 def find_stall_min_us(trace: RunTrace, step: int) -> Micros:
@@ -52,7 +55,19 @@ def conclude_stalled_writes(trace: RunTrace, outage: Outage) -> Cause:
         cause = Cause(" because no client has sent one to the leader")
     if outage.is_over:
         return cause.within(f"writes have resumed after a gap of {duration}")
+    is_committing = last is not None and outage.at_us - last.at_us < find_stall_min_us(trace, outage.step)
+    if is_committing and is_backlogged(trace, outage.step, outage.at_us):
+        return cause.within("writes are committed only after a long wait")
     return cause.within(f"no write has been committed for {duration}")
+
+
+def is_backlogged(trace: RunTrace, step: int, at_us: Micros) -> bool:
+    """Check whether the leader's oldest entry has waited so long that its client has probably given up."""
+    term = find_newest_term(trace, step)
+    if term is None or term.end is not None:
+        return False
+    _, appended = _find_oldest_entry(trace, term, step)
+    return appended is not None and at_us - appended.at_us >= LONG_WAIT_STALLS * find_stall_min_us(trace, step)
 
 
 def is_idle(trace: RunTrace, outage: Outage) -> bool:
@@ -98,13 +113,19 @@ def _explain_stalled_writes(trace: RunTrace, outage: Outage) -> Cause:
 def _explain_oldest_entry(trace: RunTrace, term: LeaderTerm, start_us: Micros, step: int, at_us: Micros) -> Cause:
     """Say what holds up the leader's oldest uncommitted entry, if it has one that has waited for long."""
     leader = term.leader
-    index = max(trace.int_value(leader, "commit", step) + 1, _find_first_index(trace, term.elected))
-    appends = (turn for turn in trace.changes_of(leader, "last_index", step) if turn.step >= term.elected.step)
-    appended = next((turn for turn in appends if trace.int_value(leader, "last_index", turn.step) >= index), None)
+    index, appended = _find_oldest_entry(trace, term, step)
     if appended is None or at_us - appended.at_us < min(find_stall_min_us(trace, step), (at_us - start_us) // 2):
         return Cause()
     waiting = Cause(f". Leader {leader} had to wait for a majority to store entry {index}")
     return waiting.then(": ", explain_missing_acks(trace, appended, index, step, at_us))
+
+
+def _find_oldest_entry(trace: RunTrace, term: LeaderTerm, step: int) -> tuple[int, Turn | None]:
+    """Return the index that the leader must commit next, and the turn that appended that entry, if any has."""
+    leader = term.leader
+    index = max(trace.int_value(leader, "commit", step) + 1, _find_first_index(trace, term.elected))
+    appends = (turn for turn in trace.changes_of(leader, "last_index", step) if turn.step >= term.elected.step)
+    return index, next((turn for turn in appends if trace.int_value(leader, "last_index", turn.step) >= index), None)
 
 
 def _explain_empty_log(trace: RunTrace, leader: NodeId, start: Turn, step: int, at_us: Micros) -> Cause:

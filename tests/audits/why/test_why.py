@@ -155,6 +155,13 @@ def test_link_that_a_fault_does_not_affect_fails_the_audit():
         (82_003, True, "election", "n2 was down (fault #1)"),
         (82_037, True, "candidacy", "packet loss (fault #3) dropped n1's traffic"),
         (82_131, True, "suspicion", "a slow link (fault #2) delayed"),
+        (83_144, True, "violation", "n1, n2 and n5 were down (fault #1)"),
+        (
+            85_236,
+            False,
+            "violation",
+            "only after a long wait. Leader n1 had to wait for a majority to store entry 31: a throttled link",
+        ),
         (84_027, False, "uncommitted", "n3's disk failed (fault #2)"),
         (84_044, False, "step-down", "n2 had been elected during that fault, because n3 "),
     ],

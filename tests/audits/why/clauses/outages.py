@@ -5,6 +5,7 @@ from itertools import pairwise
 
 from cluster.core.effects import FromClient
 from cluster.core.kv.ops import Get
+from cluster.core.types import MS
 from tests.audits.why.clauses.registry import DURATION, FAULT, checks, is_any, list_numbers
 from tests.audits.why.events import list_leaderless_periods
 
@@ -74,8 +75,7 @@ def _no_majority(records, lack):
     return False
 
 
-@checks(rf"(?:no write has been committed for|writes have resumed after a gap of) {DURATION}")
-def _no_commits(records, duration):
+def _list_commit_times_us(records):
     times_us = []
     first_indexes = {}  # of the term of each leader
     for turn in records.turns:
@@ -85,6 +85,22 @@ def _no_commits(records, duration):
                 first_indexes[turn.node] = turn.change("last_index").after
         if (commit := turn.change("commit")) and commit.after > first_indexes.get(turn.node, commit.after):
             times_us.append(turn.at_us)
+    return times_us
+
+
+@checks(r"writes are committed only after a long wait")
+def _late_commits(records):
+    """An entry has been committed lately, but the next one has waited for three times as long."""
+    leader = records.list_role_changes(after="leader")[-1].node
+    commit = records.value(leader, "commit")
+    appends = [(turn.at_us, turn.change("last_index")) for turn in records.turns if turn.node == leader]
+    appended_us = max(at_us for at_us, last in appends if last and last.before <= commit < last.after)
+    return records.now_us - appended_us >= max(300 * MS, 3 * (records.now_us - _list_commit_times_us(records)[-1]))
+
+
+@checks(rf"(?:no write has been committed for|writes have resumed after a gap of) {DURATION}")
+def _no_commits(records, duration):
+    times_us = _list_commit_times_us(records)
     if "have resumed" in records.conclusion:
         return is_any(duration, [later - earlier for earlier, later in pairwise(times_us)])
     return is_any(duration, [records.now_us - times_us[-1]])
