@@ -217,6 +217,7 @@ class Sample(msgspec.Struct, frozen=True, array_like=True):
     gossip_per_s: float
     dropped_per_s: float
     has_leader: bool
+    interval_us: Micros = SAMPLE_INTERVAL_US  # that the rates cover; it is longer if no node has reported meanwhile
 
 
 class Totals(msgspec.Struct, frozen=True, array_like=True):

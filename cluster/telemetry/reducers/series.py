@@ -6,6 +6,7 @@ resets its counters.
 
 from msgspec.structs import replace
 
+from cluster.core.types import SECOND, Micros
 from cluster.telemetry.impact.builder import with_interval
 from cluster.telemetry.view import SAMPLE_INTERVAL_US, SAMPLES_MAX, ClusterView, Sample, Totals
 
@@ -16,11 +17,24 @@ def with_new_sample(view: ClusterView, now_us: int) -> ClusterView:
     if view.frozen or now_us - last < SAMPLE_INTERVAL_US:
         return view
     totals = _sum_counters(view)
-    sample = _build_sample(view, view.totals, totals, now_us, max(now_us - last, 1) / 1e6)
+    sample = _build_sample(view, view.totals, totals, now_us, now_us - last)
     view = replace(view, series=(*view.series, sample)[-SAMPLES_MAX:], totals=totals)
     if view.ops is None:  # otherwise, each report of the workload ends an interval
         return with_interval(view, now_us)
     return view
+
+
+def compute_commit_rate(view: ClusterView, window_us: Micros) -> float:
+    """Return the commits per second in the `window_us` before the newest sample, or in as much as is sampled."""
+    covered_us = 0
+    weighted_sum = 0.0
+    for sample in reversed(view.series):
+        part_us = min(sample.interval_us, window_us - covered_us)
+        covered_us += part_us
+        weighted_sum += sample.commit_per_s * part_us
+        if covered_us == window_us:
+            break
+    return weighted_sum / covered_us if covered_us else 0.0
 
 
 def _sum_counters(view: ClusterView) -> Totals:
@@ -36,7 +50,10 @@ def _sum_counters(view: ClusterView) -> Totals:
     )
 
 
-def _build_sample(view: ClusterView, old_totals: Totals, new_totals: Totals, now_us: int, interval_s: float) -> Sample:
+def _build_sample(
+    view: ClusterView, old_totals: Totals, new_totals: Totals, now_us: int, interval_us: Micros
+) -> Sample:
+    interval_s = interval_us / SECOND
     live = [n.state for n in view.nodes.values() if n.process == "up" and n.state is not None]
     phi_values = [belief.phi_tenths for state in live for belief in state.peer_statuses]
     return Sample(
@@ -47,4 +64,5 @@ def _build_sample(view: ClusterView, old_totals: Totals, new_totals: Totals, now
         gossip_per_s=max(0, new_totals.gossip - old_totals.gossip) / interval_s,
         dropped_per_s=max(0, new_totals.dropped - old_totals.dropped) / interval_s,
         has_leader=any(not leader_term.ended_us for leader_term in view.leader_terms),
+        interval_us=interval_us,
     )

@@ -4,6 +4,7 @@ import pytest
 
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
+from cluster.telemetry.reducers.series import compute_commit_rate
 from cluster.telemetry.view import EMPTY, SAMPLE_INTERVAL_US, Sample
 from tests.cluster.telemetry.sample_events import opened, ops, process, role, state, up
 
@@ -25,6 +26,13 @@ def test_one_sample_per_half_second() -> None:
 def test_rates_use_the_elapsed_time() -> None:
     first, second = _series(ops(HALF, ok=10), ops(3 * HALF, ok=40))
     assert (first.ops_per_s, second.ops_per_s) == (20.0, 30.0)
+
+
+def test_commit_rate_weighs_each_sample_by_its_interval() -> None:
+    events = [state("n1", 10, commit=20), e.SupervisorTick(HALF, 0), state("n1", HALF + 10, commit=23)]
+    view = fold_all(EMPTY, [opened(), *up(), *events, e.SupervisorTick(4 * HALF, 0)])
+    assert compute_commit_rate(view, 4 * HALF) == 11.5
+    assert compute_commit_rate(view, 2 * HALF) == 2.0
 
 
 def test_commits_use_the_maximum_and_gossip_the_sum() -> None:

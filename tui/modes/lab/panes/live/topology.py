@@ -8,6 +8,7 @@ from cluster.telemetry.queries.node_settings import find_policy, has_own_detecto
 from cluster.telemetry.queries.quorum import QUORUM, cluster_status, current_leader, quorum_statuses, voters_of
 from cluster.telemetry.queries.zones import count_in_flight, find_commit_path
 from cluster.telemetry.reducers.partition_sides import dropped_between_sides
+from cluster.telemetry.reducers.series import compute_commit_rate
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.overview import build_overview
@@ -20,7 +21,7 @@ from tui.modes.lab.state import is_in_debugger
 from tui.state import Row, UiState
 from tui.widgets.cluster_picture.scene import Label, Opinion
 
-_RATE_SAMPLES = 4  # the write rate is a mean over two seconds, because single samples jump too much to read
+_RATE_WINDOW_US = 2 * SECOND  # the write rate is a mean, because single samples jump too much to read
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -34,8 +35,7 @@ class LabSceneBuilder(SceneBuilder):
         self._nodes = tuple(view.nodes)
         self._threshold = view.lab.threshold if view.lab else 0
         self._path = find_commit_path(view)
-        samples = view.series[-_RATE_SAMPLES:]
-        self._writes_per_s = sum(sample.commit_per_s for sample in samples) / max(1, len(samples))
+        self._writes_per_s = compute_commit_rate(view, _RATE_WINDOW_US)
 
     def describe_side(self, index: int, nodes: list[NodeId]) -> Label:
         quorum = quorum_statuses(self.view)[index]
