@@ -20,10 +20,10 @@ def at(ms: int) -> int:
 
 
 def report(
-    at_ms: int, silence_ms: int, ages_ms: Sequence[int] = (), *, alive=True, tuning=DEFAULTS, epoch=1
+    at_ms: int, silence_ms: int, ages_ms: Sequence[int] = (), *, alive=True, tuning=DEFAULTS, epoch=1, suspended_ms=0
 ) -> e.NodeState:
     """Build a report of n1 about n2, whose heartbeat intervals have a mean of 100 ms and a deviation of 10 ms."""
-    body = encode_report(tuning, {"n2": PeerReport(alive, silence_ms, 100, 10, list(ages_ms))})
+    body = encode_report(tuning, {"n2": PeerReport(alive, silence_ms, 100, 10, list(ages_ms), 0, suspended_ms)})
     return state("n1", at(at_ms), 3, heartbeats=body, epoch=epoch)
 
 

@@ -35,16 +35,25 @@ class HeartbeatLog:
         peers = {
             peer.subject: PeerReport(
                 not peer.convicted[DETECTORS.index(peer.decider)],
-                NO_HEARTBEAT if peer.heartbeat_age_us < 0 else _round_ms(peer.silence_us),
+                NO_HEARTBEAT if peer.heartbeat_age_us < 0 else _round_silence_ms(peer),
                 _round_ms(peer.mean_us),
                 _round_ms(peer.std_us),
                 [_round_ms(now - arrival) for arrival in self._arrivals.get(peer.subject, ())],
                 _round_ms(peer.heartbeat_age_us - peer.silence_us) if peer.heartbeat_age_us > peer.silence_us else 0,
+                -(-peer.suspended_us // MS),  # rounded up, since 0 means that it is over
             )
             for peer in snapshots
         }
         self._arrivals.clear()
         return encode_report(self.tuning, peers)
+
+
+def _round_silence_ms(peer: SubjectSnapshot) -> int:
+    """Never round up to a limit, because the detector would then seem to have convicted the peer."""
+    rounded_ms = _round_ms(peer.silence_us)
+    if any(peer.silence_us < limit_us <= rounded_ms * MS for limit_us in peer.silence_limits_us):
+        return rounded_ms - 1
+    return rounded_ms
 
 
 def _round_ms(duration_us: Micros) -> int:

@@ -53,6 +53,7 @@ class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False, omit_de
         mean_ms, std_ms: The mean and the standard deviation of the recent heartbeat intervals.
         arrival_ages_ms: How long before the report each heartbeat arrived, oldest first.
         uncounted_ms: The time since the last heartbeat that `silence_ms` leaves out, such as the observer's own pauses.
+        suspended_ms: For how much longer the observer convicts no peer, because it has just been paused itself.
     """
 
     alive: bool
@@ -61,6 +62,7 @@ class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False, omit_de
     std_ms: _Millis
     arrival_ages_ms: Annotated[list[_Millis], msgspec.Meta(max_length=ARRIVALS_MAX)]
     uncounted_ms: _Millis = 0
+    suspended_ms: _Millis = 0
 
 
 class PeerSample(msgspec.Struct, frozen=True):
@@ -76,6 +78,7 @@ class PeerSample(msgspec.Struct, frozen=True):
         arrivals_us: When each heartbeat since the previous report arrived, on the lab's clock.
         tuning: The observer's settings. They select the *active* detector, the algorithm that the observer uses.
         uncounted_us: The time since the last heartbeat that `silence_us` leaves out.
+        suspended_us: For how much longer no detector convicts, because the observer has just been paused itself.
     """
 
     lab_us: Micros
@@ -87,6 +90,7 @@ class PeerSample(msgspec.Struct, frozen=True):
     arrivals_us: tuple[Micros, ...]
     tuning: Tuning
     uncounted_us: Micros = 0
+    suspended_us: Micros = 0
 
     @property
     def heartbeat_age_us(self) -> Micros:
@@ -224,4 +228,5 @@ def _decode_sample(report: HeartbeatReport, peer_number: int) -> PeerSample | No
         arrivals_us=tuple(report.lab_us - age_ms * MS for age_ms in peer.arrival_ages_ms),
         tuning=tuning,
         uncounted_us=peer.uncounted_ms * MS,
+        suspended_us=peer.suspended_ms * MS,
     )

@@ -56,6 +56,22 @@ def test_sample_reproduces_the_detector_state():
     assert (silent.silence_us, silent.phi_tenths, silent.arrivals_us) == (NO_HEARTBEAT, -1, ())
 
 
+def test_silence_is_not_rounded_up_to_the_timeout():
+    detector, log = detector_with_arrivals([0])
+    view = view_of(
+        *(state("n1", now, heartbeats=log.take_report(detector.inspect_all(now), now)) for now in (999_800, SECOND))
+    )
+    assert [sample.silence_us for sample in peer_samples(view, "n1", "n2")] == [999 * MS, SECOND]
+
+
+def test_report_has_the_suspension_after_the_observers_pause():
+    detector, log = detector_with_arrivals([0])
+    detector.record_local_pause(SECOND, SECOND)
+    now = 1_200 * MS
+    view = view_of(state("n1", now, heartbeats=log.take_report(detector.inspect_all(now), now)))
+    assert peer_samples(view, "n1", "n2")[0].suspended_us == 300 * MS
+
+
 def test_each_report_has_only_the_newest_arrivals_since_the_last():
     arrivals_us = tuple(range(MS, 21 * MS, MS))
     detector, log = detector_with_arrivals(arrivals_us)

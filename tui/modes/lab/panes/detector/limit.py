@@ -258,7 +258,8 @@ def _describe_result(view: ClusterView, reading: Reading, detector: str) -> Span
         return Span(f"suspects in {duration(left_us)}", "warn")
     if left_us > 0:
         return Span(f"{duration(left_us)} left", "dim")
-    return Span("suspended" if is_suspended(view, reading.pair, sample) else "limit reached", "warn")
+    is_held_back = sample.suspended_us > 0 or is_suspended(view, reading.pair, sample)
+    return Span("suspended" if is_held_back else "limit reached", "warn")
 
 
 def _render_formula(sample: PeerSample) -> Row:

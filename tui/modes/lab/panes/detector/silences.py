@@ -16,6 +16,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from cluster.core.detect.phi import DETECTORS
+from cluster.core.policy import DetectPolicy
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.queries.outages import Outage, peer_outages, process_outages
 from cluster.telemetry.queries.own_clock import find_true_start_us, measure_on_own_clock_us
@@ -28,6 +29,7 @@ from tui.modes.lab.panes.detector.pair import NodePair
 SAMPLE_GAP_MAX_US: Micros = 1_500 * MS
 # Arrival times are rounded, so a reported conviction's timestamp can be up to this long after its silence ended.
 CONVICTION_DELAY_MAX_US: Micros = 10 * MS
+_SUSPENSION_US: Micros = DetectPolicy().local_pause_us  # no setting changes it
 
 
 class SilenceSegment(NamedTuple):
@@ -265,25 +267,46 @@ def _lists_every_heartbeat(previous: PeerSample, sample: PeerSample, pause: Outa
     )
 
 
+def _list_suspensions(segments: Sequence[SilenceSegment]) -> list[range]:
+    """Return the counted silences during which the observer convicted no peer, because it had just been paused."""
+    suspensions = []
+    for segment in segments:
+        if segment.ends_at_sample and segment.sample.suspended_us:
+            end_us = segment.sample.silence_us + segment.sample.suspended_us
+            suspensions.append(range(end_us - _SUSPENSION_US, end_us))
+    return suspensions
+
+
+def _postpone(limit_us: Micros, suspensions: Sequence[range]) -> Micros:
+    """Return the counted silence at which a detector with this limit convicts."""
+    for suspension in suspensions:
+        if limit_us in suspension:
+            limit_us = suspension.stop
+    return limit_us
+
+
 def _find_convictions(segments: Sequence[SilenceSegment]) -> dict[str, Conviction]:
     """Map each detector that convicts the peer during one silence to the first moment at which it does so."""
     convictions: dict[str, Conviction] = {}
+    suspensions = _list_suspensions(segments)
     for index, segment in enumerate(segments):
         sample = segment.sample
         silence_us = segment.end_us - segment.silent_since_us
         limits_us = dict(zip(DETECTORS, sample.silence_limits_us, strict=True))
         active_detector = sample.tuning.detector
-        if segment.ends_at_sample and sample.alive and limits_us[active_detector] <= silence_us:
-            continue  # the observer suspends all convictions for a moment after its own pause
+        is_overdue = segment.ends_at_sample and sample.alive and limits_us[active_detector] <= silence_us
+        if is_overdue and not sample.suspended_us:
+            continue  # the timer is late, or an older report does not tell of the suspension
         # The first segment may be all that is left of a silence that began before the history.
         earliest_us = segment.start_us - segment.silent_since_us if index else 0
         counted_us = earliest_us
         if index and (before := segments[index - 1]).end_us == segment.start_us:
             counted_us = min(earliest_us, before.end_us - before.silent_since_us)  # less if the clock runs fast
         for detector, limit_us in limits_us.items():
-            if limit_us <= silence_us and detector not in convictions:
-                at_us = segment.silent_since_us + max(limit_us, earliest_us)
-                convictions[detector] = Conviction(at_us, max(limit_us, counted_us))
+            due_us = _postpone(limit_us, suspensions)
+            if due_us <= silence_us and detector not in convictions:
+                at_us = segment.silent_since_us + max(due_us, earliest_us)
+                convictions[detector] = Conviction(at_us, max(due_us, counted_us))
         if segment.ends_at_sample and not sample.alive:  # a conviction outlasts a change to more lenient settings
             convictions.setdefault(active_detector, Conviction(segment.end_us, silence_us))
     return convictions

@@ -84,6 +84,14 @@ def test_pause_of_the_observer_is_not_silence_of_the_peer() -> None:
     assert max(silence.length_us for silence in history.silences) == 60 * MS  # until the pause began
 
 
+def test_no_detector_convicts_while_the_observers_own_pause_suspends_it() -> None:
+    events = [report(1000, 0, [0]), report(1950, 950, alive=False), process(1980, "n1", "paused")]
+    events += [process(2980, "n1", "up"), report(3050, 1050, alive=False, suspended_ms=430)]
+    assert convictions_ms(events) == [{"akka": 406, "normal": 418}]
+    events.append(report(3550, 1550, alive=False))
+    assert convictions_ms(events) == [{"akka": 406, "normal": 418, "timeout": 1480}]
+
+
 def test_restarted_observer_starts_a_new_silence() -> None:
     events = [report(1000, 900, alive=False), report(1200, -1, epoch=2), report(1300, 30, [30], epoch=2)]
     assert [silence.length_us for silence in build_history(view_of(events), PAIR).silences] == [900 * MS, 30 * MS]
