@@ -15,7 +15,7 @@ from scenarios.drill.lab.spec import describe_cluster
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.orders.application import Load, Request
 from scenarios.drill.trainee.log_groups import group_lines
-from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change, ObservedProcess
+from scenarios.drill.trainee.observations import ERRORS, LATENCY, AlertState, BatchObservation, Change, ObservedProcess
 from scenarios.drill.trainee.routes import RouteState
 from scenarios.drill.trainee.trends import BatchState
 from scenarios.spec.drill import Component, ServiceOverview
@@ -24,8 +24,9 @@ from tests.tui.drill_views import MITIGATED, MOMENTS
 from tests.tui.row_text import joined_text
 from tests.tui.sample_views import healthy
 from tui.modes.drill.layout import _share_rows, arrange_console
-from tui.modes.drill.panes import processes
+from tui.modes.drill.panes import processes, summary
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
+from tui.modes.drill.series import Series
 from tui.modes.drill.state import CONSOLE_PANES, CONSOLE_SCREEN, PROCESSES_PANE, DrillState
 from tui.modes.drill.view import BatchView, DrillView, Page
 
@@ -81,6 +82,17 @@ def exhausted_pool(tmp_path):
         alerts=(AlertState("HighErrorRate", True, "3 of 3 requests failed"),),
         changes=tuple(Change(at_s, "ops", f"deploy {at_s}") for at_s in (14, 58, 75)),
     )
+
+
+def test_latency_of_earlier_seconds_has_no_tick_while_all_requests_fail(exhausted_pool, monkeypatch):
+    series = {
+        ERRORS: Series(ERRORS, "%", (), value=100, usual=0, direction=1),
+        LATENCY: Series(LATENCY, " ms", (), value=10, usual=10, direction=0),
+    }
+    monkeypatch.setattr(summary, "list_series", lambda view: series)
+    shown = render(exhausted_pool)["drill_summary"]
+    assert "✖ 100% of requests fail" in shown
+    assert "p99" not in shown
 
 
 def test_server_drill_is_complete_at_80x24(exhausted_pool):

@@ -180,8 +180,14 @@ def _describe_requests(view: DrillView) -> Iterator[Span]:
             yield Span("✖ no responses", "bad")
     for name, worse, label in ((LATENCY, 1, "p99"), (TRAFFIC, -1, "traffic")):
         if (each := series.get(name)) is not None and each.value is not None:
+            if name == LATENCY and each.direction != worse and _do_most_requests_fail(errors):
+                continue  # it covers only the few successes, or those of the seconds before
             usual = f" (usual {each.format(each.usual)})" if each.direction == worse else ""
             yield _judge(f"{label} {each.format(each.value)}{_mark_live(view, each)}{usual}", each, worse)
+
+
+def _do_most_requests_fail(errors: Series | None) -> bool:
+    return errors is not None and errors.direction > 0 and (errors.value or 0.0) > 50
 
 
 def _explain_uncounted_errors(view: DrillView, errors: Series) -> str:
