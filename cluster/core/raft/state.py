@@ -184,7 +184,8 @@ class RaftState:
     def transition(self, reason: RoleReason, leader: NodeId | None = None) -> None:
         """Change to the role that follows from `reason`. Emit `RoleChanged` if the role, term or leader changed."""
         role = role_after(self.role, reason.code)
-        changed = role is not self.role or leader != self.leader or reason.code is RoleEvent.HIGHER_TERM
+        is_new_term = role is Role.CANDIDATE or reason.code is RoleEvent.HIGHER_TERM
+        changed = is_new_term or role is not self.role or leader != self.leader
         self.role = role
         self.leader = leader
         if changed:

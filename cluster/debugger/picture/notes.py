@@ -70,7 +70,7 @@ def times_out(turn: Turn) -> bool:
     """Return whether the node's election timer expired in a turn."""
     if turn.sender or not turn.change("election_due_us") or turn.input_kind in (START, TRACE_STARTED):
         return False
-    # A node that repeats a pre-vote or an election reports no change of role.
+    # A node that repeats a pre-vote reports no change of role. In an older recording, a repeated election has none.
     is_campaign = any(report.role in ("precandidate", "candidate") for report in reports_of(turn, RoleChanged))
     return is_campaign or bool(turn.change("term")) or any(sent.kind == PRE_VOTE for sent in turn.sent)
 
@@ -96,7 +96,7 @@ def _describe_turn(trace: RunTrace, turn: Turn, focus: Focus) -> Iterator[Note]:
 def _describe_raft_turn(turn: Turn) -> Iterator[str]:
     if times_out(turn):
         yield "times out"
-        if (term := turn.change("term")) is not None and not turn.change("role"):
+        if (term := turn.change("term")) is not None and not any(reports_of(turn, RoleChanged)):
             yield f"starts term {term.after}"
     if (role := turn.change("role")) is not None and role.before == "leader":
         yield format_predicate("step down")

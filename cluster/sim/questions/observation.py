@@ -145,12 +145,10 @@ class Observer:
         if adds_lab_clients(overrides):
             self._ignore_own_clients()
         run.add_overrides(overrides)
-        self._follow_candidates()
         self._sample(seen.start_us)
         while world.now < seen.end_us:
             run.advance(1)
             seen.steps += 1
-            self._follow_candidates()
             if run.is_recovering or run.is_finished:
                 self._stop(self._sampled_us, RUN_ENDS)
             elif seen.steps == _STEPS_MAX:
@@ -250,15 +248,6 @@ class Observer:
         elif event.role == Role.LEADER:
             seen.elected_at_us.append(event.at_us)
             seen.winners.append(event.node)
-
-    def _follow_candidates(self) -> None:
-        """Notice a candidate that has started another election. It reports nothing then, because its role stays."""
-        world = self._run.world
-        for node, period in list(self._open_campaigns.items()):
-            replica = world.hosts[node].replica
-            raft = replica.raft if replica is not None else None
-            if raft is not None and raft.state.role is Role.CANDIDATE and raft.term != period.term:
-                self._on_role(RoleReported(node, world.now, Role.CANDIDATE, raft.term, None, ""))
 
     def _end_campaign(self, node: NodeId, at_us: Micros) -> None:
         if period := self._open_campaigns.pop(node, None):

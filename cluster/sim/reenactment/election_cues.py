@@ -1,7 +1,8 @@
 """Reads from a live run's journal when the election timers expired, and when the votes arrived.
 
-A candidate that times out again keeps its role, so the journal has no event for that. Such a timeout is known from the
-message trace, from the requests that it sent, or from the term that the candidate had later.
+A pre-candidate that times out again keeps its role and term, so the journal has no event for that. An older recording
+has none for a candidate either. Such a timeout is known from the message trace, from the requests that the node sent,
+or from the term that it had later.
 """
 
 from collections import defaultdict

@@ -258,6 +258,14 @@ def test_leader_lease_outlives_its_term() -> None:
     assert machine.vote == "n3"
 
 
+def test_candidate_reports_each_election_that_it_starts():
+    policy = RaftPolicy(pre_vote=False, storage_stall_us=10_000_000)  # no write is confirmed here
+    raft = Raft("n1", ("n1", "n2", "n3"), policy, random.Random(1))
+    events = [event for second in range(4) for event in raft.step(Tick(), second * 1_000_000).events]
+    changes = [(event.role, event.term) for event in events if isinstance(event, RoleChanged)]
+    assert changes == [(Role.CANDIDATE, term) for term in (1, 2, 3)]
+
+
 @pytest.mark.parametrize("pre_vote", [True, False])
 def test_role_change_reports_the_timeout_that_was_sampled(pre_vote):
     raft = Raft("n1", ("n1", "n2", "n3"), RaftPolicy(pre_vote=pre_vote), random.Random(1))
