@@ -143,7 +143,7 @@ class RandomUser:
         if prompt is None and isinstance(app.screen, ModeScreen | InspectorScreen):
             highlighted = read_highlight(app)
             text = render_text(app)
-            if named := re.search(r"x g i target ((?:n\d+ ?)+)", text):  # the cursor is on a fault
+            if named := re.search(r"new faults target ((?:n\d+ ?)+)", text):  # the cursor is on a fault
                 assert not highlighted, self._describe("a node is highlighted beside the selected fault")
                 highlighted = set(named[1].split())
             assert highlighted or not isinstance(app.screen, LabScreen | InspectorScreen), self._describe("no target")

@@ -91,5 +91,5 @@ async def test_faults_screen_has_one_cursor_and_names_the_keys_of_each_selection
         await click(lab, "faultlist", "#1 ‖")
         assert "▸#1" in text_of(lab.app, "faultlist")
         assert "↑↓ select for h W I" in text_of(lab.app, "faultlist")
-        assert text_of(lab.app, "status").startswith(f" x g i target {target}")
+        assert text_of(lab.app, "status").startswith(f" new faults target {target}")
         assert "cursor" not in [span.style for span in render_target(store.view, store.ui)]

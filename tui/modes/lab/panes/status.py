@@ -69,8 +69,8 @@ def render_target(view: ClusterView, ui: UiState) -> Row:
     names = abbreviate_names([view.name_of(node) for node in target_nodes(view, ui)])
     label: Row = (Span(" target ", "dim"),)
     style = "cursor" if names else "text"
-    if is_timeline_focused(ui):  # the cursor is on a fault, so name the keys that ignore it
-        label = (Span(" x g i", "key"), *label)
+    if is_timeline_focused(ui):  # the cursor is on a fault, so this target is another thing
+        label = (Span(" new faults target ", "dim"),)
         style = "text"
     if zone := target_zone(view, ui):
         return (*label, Span(zone, style), Span(f" ({names})", "dim"))
