@@ -131,7 +131,9 @@ def did_you_mean(text: str, choices: Iterable[str]) -> str:
     close = [name for name in known if len(name) == 2 and name == text.lower()[::-1]]
     if role.partition(".")[0] in known:
         close = [role]
-    close = close or difflib.get_close_matches(text.lower(), known, n=1, cutoff=0.5)
+    # A few letters occur in many long words by chance, as those of "cas" do in "campaigns".
+    comparable = [name for name in known if 2 * len(name) >= len(text) or name in text.lower()]
+    close = close or difflib.get_close_matches(text.lower(), comparable, n=1, cutoff=0.5)
     if not close:  # a short prefix of a long name scores too low for difflib
         prefixed = [name for name in known if text and name.startswith(text.lower())]
         close = prefixed if len(prefixed) == 1 else []

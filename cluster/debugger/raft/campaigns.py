@@ -93,7 +93,22 @@ def explain_defeat(trace: RunTrace, status: NodeStatus) -> Cause:
 
     cause = Cause(describe_rejections(node, rejections)).then(", and ", describe_blockers(blockers, name_traffic))
     verb = "has not been" if status.role in CAMPAIGNING else "was not"
-    return cause.introduced_by(f"{node} {verb} elected: ")
+    cause = cause.introduced_by(f"{node} {verb} elected: ")
+    if not cause.text or status.role not in CAMPAIGNING:
+        return cause
+    named = {blocker.node for blocker in blockers}
+    unnamed = [voter for voter in waits if voter not in named]
+    return cause.then(". ", Cause(_describe_stopped_voters(trace, unnamed, step)))
+
+
+def _describe_stopped_voters(trace: RunTrace, voters: Sequence[NodeId], step: int) -> str:
+    """Account for the voters that cannot answer, although the campaign would fail without them too."""
+    clauses = []
+    for state in ("paused", "down"):
+        if stopped := [voter for voter in voters if trace.process_state(voter, step) == state]:
+            verb = "is" if len(stopped) == 1 else "are"
+            clauses.append(f"{join_words(stopped)} {verb} {state} and cannot vote")
+    return "; ".join(clauses)
 
 
 def _has_deferred_answer(trace: RunTrace, voter: NodeId, began: Turn, step: int) -> bool:

@@ -10,6 +10,7 @@ from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.raft.ready import VoteDecided
 from cluster.debugger.message_kinds import MessageKind, Prominence
 from cluster.debugger.pattern_events import ArgumentType, EventType
+from cluster.debugger.raft.campaigns import CAMPAIGNING
 from cluster.debugger.raft.summaries import client_requests, unwrap_operation
 from cluster.debugger.search.patterns import Pattern
 from cluster.telemetry.tracing.input_kinds import (
@@ -52,6 +53,11 @@ def _changes_field(turn: Turn, pattern: Pattern) -> bool:
     return changed is not None and pattern.argument in ("", str(changed.after))
 
 
+def _begins_campaign(turn: Turn, pattern: Pattern) -> bool:
+    role = turn.change("role")
+    return role is not None and role.before == "follower" and role.after in CAMPAIGNING
+
+
 def _commits(turn: Turn, pattern: Pattern) -> bool:
     """Check whether the commit index changed. `commit 21` matches only the change that commits entry 21."""
     changed = turn.change("commit")
@@ -81,6 +87,7 @@ RAFT_EVENTS: Final = (
         choices=("leader", "candidate", "precandidate", "follower"),
         shorthands=(("leader", "leader"), ("candidate", "candidate"), ("election", "candidate")),
     ),
+    EventType("campaign", "a follower starts a pre-vote or an election", _begins_campaign, aliases=("campaigns",)),
     EventType("term", "a node enters a term", _changes_field, argument=ArgumentType.NUMBER),
     EventType("vote", "a node grants a vote", _decides_vote),
     EventType("rejected", "a node rejects a vote request", _decides_vote, aliases=("refused", "reject")),

@@ -55,6 +55,7 @@ def test_errors_name_the_column_and_what_was_expected() -> None:
 
 
 def test_only_close_matches_are_suggested() -> None:
+    assert did_you_mean("campaigns", ("cas", "put")) == ""
     assert did_you_mean("LEADR", ("leader", "rest")) == " (did you mean 'leader'?)"
     assert did_you_mean("xyz", ("leader", "rest")) == ""
 

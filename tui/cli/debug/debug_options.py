@@ -54,8 +54,8 @@ With --live, faults and drops apply to the running cluster:
 PATTERNS_HELP = """\
 A PATTERN matches a message or an event:
   RequestVote from n4 to n1, Heartbeat lost, AppendEntries with term > 1
-  role leader of n4, term 2, vote, rejected, commit 21 of n1, truncate,
-  n3 suspected by n1, n3 cleared, rumor at n7,
+  role leader of n4, n2 campaign, term 2, vote, rejected, commit 21 of n1,
+  truncate, n3 suspected by n1, n3 cleared, rumor at n7,
   timer, disk, request, get k0, start, crash, pause, fault, partition
 If your own nodes report state, also any field: total, total 7, n1 total > 7
 In an application, also a request: request, R1059, POST from worker, lost"""

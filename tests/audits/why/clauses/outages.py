@@ -6,7 +6,7 @@ from itertools import pairwise
 from cluster.core.effects import FromClient
 from cluster.core.kv.ops import Get
 from cluster.core.types import MS
-from tests.audits.why.clauses.registry import DURATION, FAULT, checks, is_any, list_numbers
+from tests.audits.why.clauses.registry import DURATION, FAULT, NODES, checks, is_any, list_numbers
 from tests.audits.why.events import list_leaderless_periods
 
 
@@ -73,6 +73,11 @@ def _no_majority(records, lack):
         ):
             return True
     return False
+
+
+@checks(rf"{NODES} (?:is|are) (paused|down) and cannot vote")
+def _stopped_voters(records, nodes, state):
+    return all(records.process_state(node, records.now_us) == state for node in re.findall(r"n\d", nodes))
 
 
 def _list_commit_times_us(records):

@@ -11,7 +11,7 @@ from tests.cluster.debugger.raft.test_outages import assert_answer, debug
 pytestmark = pytest.mark.exhaustive
 
 
-@pytest.mark.parametrize("topic", ["role precandidate of n1", "n1"])
+@pytest.mark.parametrize("topic", ["role precandidate of n1", "n1", "n1 campaigns"])
 def test_voter_that_still_has_its_leader_rejects_a_campaign(topic):
     answer = debug("at 1 partition n3 | n1 for 4s", until="3s").execute(f"why {topic}")
     sentence = (
@@ -21,6 +21,12 @@ def test_voter_that_still_has_its_leader_rejects_a_campaign(topic):
     )
     assert_answer(answer, sentence, (1,))
     assert [reason.claim.node for reason in answer.reasons if isinstance(reason.claim, VoteRejected)] == ["n2"]
+
+
+def test_paused_voter_is_named_although_the_others_decide_the_campaign():
+    script = ("at 1 partition n3 | n1 for 9s", "at 1 pause n2 for 4s")
+    answer = debug(*script, until="3s", nodes=5).execute("why campaign of n1")
+    assert_answer(answer, "… n4 and n5 rejected … n1's traffic with n3. n2 is paused and cannot vote.", (1,))
 
 
 def test_campaign_that_has_ended_is_explained_in_the_past_tense():
