@@ -1,7 +1,8 @@
 """Transactional consistency models, and the anomalies that each one prohibits. The `txn` package defines the anomalies.
 
 The names and the hierarchy are those of Elle 0.2.2, which follows Adya (1999), Bailis et al. (2013) and Cerone et al.
-(2015). As in Elle, some models are checked only in part: for example, `prefix` adds nothing to `read-atomic`.
+(2015). Some models are checked only in part. For example, a `G-single` cycle can be a causality violation, which
+`causal-cerone` prohibits, or a lost update, which it permits. A history with such an *undecided* anomaly is unknown.
 """
 
 from collections.abc import Iterable
@@ -22,10 +23,12 @@ class Model(NamedTuple):
         order: The additional order that transactions must respect, or "" for none. With "process", each client's
             transactions take effect in the order in which it ran them. With "realtime", a transaction takes effect
             after all those that completed before it began.
+        undecided: The anomalies of which the model prohibits only some instances.
     """
 
     prohibited: frozenset[str]
     order: str = ""
+    undecided: tuple[str, ...] = ()
 
 
 class _Row(NamedTuple):
@@ -34,6 +37,7 @@ class _Row(NamedTuple):
     implies: tuple[str, ...] = ()
     prohibits: tuple[str, ...] = ()
     order: str = ""
+    undecided: tuple[str, ...] = ()
 
 
 _HIERARCHY = {
@@ -41,19 +45,19 @@ _HIERARCHY = {
     "read-committed": _Row(
         ("read-uncommitted",), ("G1a", "G1b", "G1c", "future-read", "incompatible-order", "reordered-appends")
     ),
-    "monotonic-atomic-view": _Row(("read-committed",)),
-    "monotonic-snapshot-read": _Row(("read-committed",)),
-    "monotonic-view": _Row(("read-committed",)),
+    "monotonic-atomic-view": _Row(("read-committed",), ("OTV",)),
+    "monotonic-snapshot-read": _Row(("read-committed",), undecided=("G-single",)),
+    "monotonic-view": _Row(("read-committed",), undecided=("G-single",)),
     "cursor-stability": _Row(("read-committed",), ("lost-update",)),
-    "read-atomic": _Row(("monotonic-atomic-view",), ("internal", "non-repeatable-read")),
-    "causal-cerone": _Row(("read-atomic",)),
-    "prefix": _Row(("causal-cerone",)),
+    "read-atomic": _Row(("monotonic-atomic-view",), ("internal", "non-repeatable-read", "fractured-read")),
+    "causal-cerone": _Row(("read-atomic",), undecided=("G-single",)),
+    "prefix": _Row(("causal-cerone",), undecided=("G-single", "G-nonadjacent")),
     "update-atomic": _Row(("read-atomic",), ("lost-update",)),
-    "parallel-snapshot-isolation": _Row(("causal-cerone", "update-atomic")),
+    "parallel-snapshot-isolation": _Row(("causal-cerone", "update-atomic"), ("G-single",)),
     # A non-repeatable read is a G-single cycle, even if the history does not show the order of the two values.
     "consistent-view": _Row(("cursor-stability", "monotonic-view"), ("G-single", "non-repeatable-read")),
-    "forward-consistent-view": _Row(("consistent-view",)),
-    "update-serializable": _Row(("forward-consistent-view",)),
+    "forward-consistent-view": _Row(("consistent-view",), undecided=("G-nonadjacent",)),
+    "update-serializable": _Row(("forward-consistent-view",), undecided=("G-nonadjacent", "G2")),
     "repeatable-read": _Row(
         ("cursor-stability", "monotonic-atomic-view"), ("G-single", "G-nonadjacent", "G2", "non-repeatable-read")
     ),
@@ -103,7 +107,7 @@ def _collect_prohibited(name: str) -> frozenset[str]:
     return frozenset(row.prohibits).union(*map(_collect_prohibited, row.implies))
 
 
-MODELS = {name: Model(_collect_prohibited(name), row.order) for name, row in _HIERARCHY.items()}
+MODELS = {name: Model(_collect_prohibited(name), row.order, row.undecided) for name, row in _HIERARCHY.items()}
 
 
 def parse_consistency(text: str) -> tuple[str, ...]:

@@ -60,6 +60,8 @@ REASON_TEXTS = {
     "read the written keys more often",
     Reason.UNCHECKED_MODEL: "isolation was not checked for {models}, which Elle does not define for transactions; "
     "pass another --consistency, such as serializable or strong-session-serializable",
+    Reason.UNDECIDED_ANOMALY: "{undecided}, and the checker cannot tell which kind this history has; "
+    "pass a weaker --consistency, such as read-atomic, or a stronger one, such as serializable",
     Reason.WRITE_ORDER_UNCHECKED: "the search for a valid order of the writes reached its limit; "
     "use fewer clients, or read each key before writing it",
     Reason.INCOMPLETE_RECORDING: "the recording is incomplete: its readable part shows no violation, but the "
@@ -92,8 +94,13 @@ def summarize_result(result: Result) -> str:
         return summarize_anomaly(result.anomalies[0])
     if result.reason:
         unchecked = [name for name in result.consistency if not MODELS[name].prohibited]
+        undecided = "; ".join(
+            f"{name} prohibits some {' or '.join(MODELS[name].undecided)} cycles and permits others"
+            for name in result.consistency
+            if MODELS[name].undecided
+        )
         types = " or ".join(result.never_succeeded)
-        return REASON_TEXTS[result.reason].format(types=types, models=" or ".join(unchecked))
+        return REASON_TEXTS[result.reason].format(types=types, models=" or ".join(unchecked), undecided=undecided)
     if result.verdict is Verdict.VIOLATION:
         return f"--strict rejects the warning {summarize_anomaly(result.warnings[0])}"
     return "no anomalies"

@@ -29,6 +29,7 @@ class Reason(StrEnum):
     REPEATED_WRITES = "repeated-writes"  # a value was written to one key twice, so that key was not checked
     WRITES_NEVER_READ = "writes-never-read"  # every read returned the initial state
     UNCHECKED_MODEL = "unchecked-model"  # a requested consistency model has no rules
+    UNDECIDED_ANOMALY = "undecided-anomaly"  # a model prohibits only some instances of an anomaly that was found
     WRITE_ORDER_UNCHECKED = "write-order-unchecked"  # the search for an order of the writes reached its limit
     INCOMPLETE_RECORDING = "incomplete-recording"  # the recording is cut off or damaged
 

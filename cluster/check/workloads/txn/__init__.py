@@ -3,6 +3,7 @@
 `transactions` parses the history. `list_append` and `rw_register` infer dependencies and add them to a `graph`, in
 which `cycles` finds anomalies. If the order of some writes is unknown, `schedule` searches for an execution that proves
 the history valid. `checker` combines these steps, and shrinks the history to a witness if there is no such execution.
+For the models that are too weak for that search, `atomicity` finds reads of only part of a transaction's writes.
 
 An edge from A to B in the *dependency graph* means that A must precede B. Transaction B depends on A if B overwrote A's
 write (`ww`), read A's write (`wr`), or overwrote what A read (`rw`). An rw dependency is also called an

@@ -12,6 +12,7 @@ anomalies that are not cycles are:
 - `G1b`: a read returns a write that was not its transaction's last write to the key.
 - `lost-update`: two transactions read the same value of a key, and both then write the key.
 - `non-repeatable-read`: another transaction changes a key between two reads. Elle counts this as `internal`.
+- `fractured-read`, `OTV`: a transaction sees only part of another's writes. The stronger models report a cycle instead.
 - `no-valid-order`: the graph has no cycle, but every order of the unordered writes would create one.
 
 Elle's `cyclic-versions` is a `G0` cycle here.
@@ -25,6 +26,7 @@ import msgspec
 from cluster.check.workloads.consistency import MODELS, Model, resolve_models
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.result import Anomaly, AnomalyLog, Basis, Reason, Result, build_result
+from cluster.check.workloads.txn.atomicity import FRACTURED_READ, VANISHED_TRANSACTION, find_partial_reads
 from cluster.check.workloads.txn.cycles import find_cycles
 from cluster.check.workloads.txn.graph import Graph
 from cluster.check.workloads.txn.list_append import analyze_list, observed_elements
@@ -90,6 +92,9 @@ class _Checker:
         prohibited = _select_prohibited(found, self._models) + prohibited_cycles
         prohibited.sort(key=lambda anomaly: _REPORT_ORDER.index(_base_name(anomaly)))
         permitted = {anomaly.name for anomaly in found + cycles} - {anomaly.name for anomaly in prohibited}
+        undecided = {name for model in self._models for name in model.undecided}
+        if not prohibited and (prohibited := self._find_partial_reads()):
+            undecided.add("G-single")  # the graph shows the same reads as such a cycle
 
         reason = None
         if not prohibited:
@@ -99,7 +104,7 @@ class _Checker:
         for name in self._model_names:
             if not prohibited and reason is None:
                 prohibited = self._check_write_order(name)
-        reason = reason or self._find_unchecked_reason()
+        reason = reason or self._find_unchecked_reason(has_undecided=bool(permitted & undecided))
 
         metrics: dict[str, int | float] = {
             "committed": sum(transaction.is_committed for transaction in self._transactions),
@@ -108,7 +113,7 @@ class _Checker:
         return msgspec.structs.replace(
             build_result(prohibited, reason, metrics),
             consistency=self._model_names,
-            permitted=tuple(sorted(permitted)),
+            permitted=tuple(sorted(permitted - undecided)),
             warnings=tuple(self._warnings),
         )
 
@@ -123,6 +128,15 @@ class _Checker:
                 self._add_order_edges(order)
                 prohibited = _select_prohibited(find_cycles(self._graph, order), models)
         return cycles, prohibited
+
+    def _find_partial_reads(self) -> list[Anomaly]:
+        names = set().union(*(model.prohibited for model in self._models))
+        if "G-nonadjacent" in names:  # the search for an order of the writes finds these too
+            return []
+        for name in (FRACTURED_READ, VANISHED_TRANSACTION):
+            if name in names:
+                return find_partial_reads(name, self._graph, self._keys, has_lists=self._has_lists)
+        return []
 
     def _analyze_keys(self) -> list[Anomaly]:
         """Add the edges that the reads and writes imply to the graph, and return the anomalies that are not cycles."""
@@ -167,10 +181,12 @@ class _Checker:
         # An anomaly that the models permit, such as a dirty read, also shows that transactions interacted.
         return None if self._graph.has_dependencies() or permitted else Reason.NO_DEPENDENCY
 
-    def _find_unchecked_reason(self) -> Reason | None:
+    def _find_unchecked_reason(self, *, has_undecided: bool) -> Reason | None:
         """Return what the search for anomalies has left out, if anything."""
         if self._has_reached_limit:
             return Reason.WRITE_ORDER_UNCHECKED
+        if has_undecided:
+            return Reason.UNDECIDED_ANOMALY
         if not all(model.prohibited for model in self._models):
             return Reason.UNCHECKED_MODEL
         if all(read.value in (key.initial, ()) for key in self._keys for read in key.reads):

@@ -11,6 +11,8 @@ TRANSACTION_TEMPLATES = {
     "G1b": "intermediate read: {element} was read from key {key}, but its writer later wrote {final}",
     "lost-update": "two transactions read {value} from key {key}, and both then wrote that key",
     "non-repeatable-read": "another transaction changed key {key} between two reads of one transaction: {values}",
+    "fractured-read": "the reads of keys {keys} show only part of a transaction's writes",
+    "OTV": "the reads of keys {keys} first show a transaction's write, and then miss one of its writes",
     "no-valid-order": "no order of these transactions explains their reads under model {model}",
     "default-value": "a read of key {key} returned {value} instead of null, so that value counts as the initial state",
     "unproven-cycle": "Elle reports {cycle} for these transactions, but the lists have forked, "

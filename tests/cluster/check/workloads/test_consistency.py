@@ -6,7 +6,7 @@ from cluster.check.workloads.consistency import MODELS, parse_consistency
 from cluster.core.errors import UsageError
 
 COMMITTED = "G0 G1a G1b G1c future-read incompatible-order reordered-appends"
-ATOMIC = f"{COMMITTED} internal non-repeatable-read"
+ATOMIC = f"{COMMITTED} internal non-repeatable-read fractured-read OTV"
 SNAPSHOT = f"{ATOMIC} lost-update G-single G-nonadjacent"
 CONSISTENT_VIEW = f"{COMMITTED} lost-update non-repeatable-read G-single"
 
@@ -15,12 +15,14 @@ EXPECTED = [
     ("1SR view-serializable session-serializable sequential causal PRAM", "", ""),
     ("writes-follow-reads read-your-writes monotonic-reads monotonic-writes", "", ""),
     ("read-uncommitted PL-1", "G0", ""),
-    ("read-committed PL-2 monotonic-atomic-view monotonic-view PL-2L monotonic-snapshot-read PL-MSR", COMMITTED, ""),
+    ("read-committed PL-2 monotonic-view PL-2L monotonic-snapshot-read PL-MSR", COMMITTED, ""),
+    ("monotonic-atomic-view", f"{COMMITTED} OTV", ""),
     ("cursor-stability PL-CS", f"{COMMITTED} lost-update", ""),
     ("read-atomic causal-cerone prefix", ATOMIC, ""),
-    ("update-atomic parallel-snapshot-isolation", f"{ATOMIC} lost-update", ""),
+    ("update-atomic", f"{ATOMIC} lost-update", ""),
+    ("parallel-snapshot-isolation", f"{ATOMIC} lost-update G-single", ""),
     ("consistent-view PL-2+ forward-consistent-view PL-FCV update-serializable PL-3U", CONSISTENT_VIEW, ""),
-    ("repeatable-read PL-2.99", f"{CONSISTENT_VIEW} G-nonadjacent G2", ""),
+    ("repeatable-read PL-2.99", f"{CONSISTENT_VIEW} G-nonadjacent G2 OTV", ""),
     ("snapshot-isolation PL-SI", SNAPSHOT, ""),
     ("serializable conflict-serializable PL-3", f"{SNAPSHOT} G2", ""),
     ("strong-session-read-uncommitted strong-session-PL-1", "G0", "process"),
@@ -38,7 +40,7 @@ EXPECTED = [
 def test_model_prohibits_its_anomalies(names: str, prohibited: str, order: str) -> None:
     for name in names.split():
         (canonical,) = parse_consistency(name)
-        assert MODELS[canonical] == (set(prohibited.split()), order), name
+        assert MODELS[canonical][:2] == (set(prohibited.split()), order), name
 
 
 def test_model_names_are_normalized() -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.check.formats.entry import Malformed
-from cluster.check.workloads.report import explain_anomaly, summarize_anomaly
+from cluster.check.workloads.report import explain_anomaly, summarize_anomaly, summarize_result
 from cluster.check.workloads.result import Reason, Result
 from cluster.check.workloads.txn import cycles, schedule
 from cluster.telemetry.verdict import Verdict
@@ -35,7 +35,7 @@ PLANTED: list[tuple[str, str, str, list[Call | str]]] = [
     (LISTS, "G1a", COMMITTED, [txn("append x 1", "fail"), "r x [1]; append y 1"]),
     (LISTS, "G1b", COMMITTED, ["append x 1; append x 2", "r x [1]"]),
     (LISTS, "G1c", COMMITTED, ["append x 1; r y [1]", "append y 1; r x [1]"]),
-    (LISTS, "G-single", SNAPSHOT, ["append x 1; append y 1", "r x [1]; r y null"]),
+    (LISTS, "G-single", SNAPSHOT, ["append x 1", "r x [1]; append y 1", "r y [1]; r x null"]),
     (LISTS, "lost-update", UPDATE_ATOMIC, ["r x null; append x 1", "r x null; append x 2"]),
     (LISTS, "G-nonadjacent", SNAPSHOT, ["append x 1", "append y 1", "r x [1]; r y null", "r x null; r y [1]"]),
     (LISTS, "G2", SERIALIZABLE, ["r x null; append y 1", "r y null; append x 1"]),
@@ -49,13 +49,12 @@ PLANTED: list[tuple[str, str, str, list[Call | str]]] = [
     (REGISTERS, "never-written", UNCOMMITTED, ["w x 1; r x 7"]),
     (REGISTERS, "G1a", COMMITTED, [txn("w x 1", "fail"), "w x 2; r x 1"]),
     (REGISTERS, "G1b", COMMITTED, [txn("w x 1; w x 2", "info"), "w x 3; r x 1"]),
-    (REGISTERS, "no-valid-order", SNAPSHOT, [txn("w x 1; w y 1", span=LONG), "w x 2; w y 2", "r x 1; r y 2"]),
     (REGISTERS, "never-written", UNCOMMITTED, ["w x 1", "r x 7"]),
     (REGISTERS, "G0", UNCOMMITTED, ["w x 1; r y 2; w y 1", "w y 2; r x 1; w x 2"]),
     (REGISTERS, "G1a", COMMITTED, [txn("w x 1", "fail"), "r x 1; w y 1"]),
     (REGISTERS, "G1b", COMMITTED, ["w x 1; w x 2", "r x 1"]),
     (REGISTERS, "G1c", COMMITTED, ["w x 1; r y 1", "w y 1; r x 1"]),
-    (REGISTERS, "G-single", SNAPSHOT, ["w x 1; w y 1", "r x 1; r y null"]),
+    (REGISTERS, "G-single", SNAPSHOT, ["w x 1", "r x 1; w y 1", "r y 1; r x null"]),
     (REGISTERS, "lost-update", UPDATE_ATOMIC, ["w x 1", "r x 1; w x 2", "r x 1; w x 3"]),
     (REGISTERS, "non-repeatable-read", READ_ATOMIC, ["w x 1", "w x 2", "r x 1; r x 2"]),
     (REGISTERS, "G-nonadjacent", SNAPSHOT, ["w x 1", "w y 1", "r x 1; r y null", "r x null; r y 1"]),
@@ -88,6 +87,45 @@ def test_anomaly_is_reported_from_its_level_upwards(
             assert result.verdict is Verdict.PASS or result.reason is Reason.WRITES_NEVER_READ
         else:
             assert name in anomaly_names(result)
+
+
+@pytest.mark.parametrize(
+    ("workload", "transactions", "stronger_name", "vanishes"),
+    [
+        (LISTS, ["append x 1; append y 1", "r x [1]; r y null"], "G-single", True),
+        (LISTS, ["append x 1; append y 1", "r y null; r x [1]"], "G-single", False),
+        (
+            LISTS,
+            ["append y 1", "append y 2", "append x 3; append y 3", "r x [3]; r y [1]", "r y [1,2]"],
+            "G-single",
+            True,
+        ),
+        (REGISTERS, ["w x 1; w y 1", "r x 1; r y null"], "G-single", True),
+        (REGISTERS, [txn("w x 1; w y 1", span=LONG), "w x 2; w y 2", "r x 1; r y 2"], "no-valid-order", False),
+    ],
+)
+def test_read_of_part_of_a_transaction_is_reported(
+    workload: str, transactions: list[Call | str], stronger_name: str, vanishes: bool
+) -> None:
+    operations = build_history(calls_of(transactions))
+    assert check(workload, operations, COMMITTED).verdict is Verdict.PASS
+    assert anomaly_names(check(workload, operations, "monotonic-atomic-view")) == ({"OTV"} if vanishes else set())
+    for model in (READ_ATOMIC, UPDATE_ATOMIC, "causal-cerone", "prefix"):
+        result = check(workload, operations, model)
+        assert anomaly_names(result) == {"fractured-read"}
+        assert not result.permitted
+        assert sorted(result.anomalies[0].details["keys"]) == ["x", "y"]
+        assert "only part of a transaction's writes" in summarize_result(result)
+    for model in (SNAPSHOT, SERIALIZABLE, STRICT):
+        assert anomaly_names(check(workload, operations, model)) == {stronger_name}
+
+
+def test_cycle_that_a_model_may_prohibit_makes_the_verdict_unknown() -> None:
+    causes = ["append x 1", "r x [1]; append y 1"]
+    assert check(LISTS, build_history(calls_of([*causes, "r y [1]; r x [1]"])), "causal-cerone").verdict is Verdict.PASS
+    result = check(LISTS, build_history(calls_of([*causes, "r y [1]; r x null"])), "causal-cerone")
+    assert (result.verdict, result.reason) == (Verdict.UNKNOWN, Reason.UNDECIDED_ANOMALY)
+    assert summarize_result(result).startswith("causal-cerone prohibits some G-single cycles and permits others")
 
 
 # Workloads differ only in the write step and in how a read shows the one value 1.

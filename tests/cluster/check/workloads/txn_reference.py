@@ -21,14 +21,16 @@ class Rules(NamedTuple):
     reads: str  # what a read may see: "uncommitted", "committed", "snapshot" or "latest"
     is_atomic: bool = False  # a key changes between a transaction's reads only by its own writes, which it sees
     has_cursors: bool = False  # no two transactions read the same value of a key and then write the key
+    sees_whole: str = ""  # "all": each read includes the writers that any read saw; "earlier": that an earlier one saw
 
 
 RULES = {
     "read-uncommitted": Rules("uncommitted"),
     "read-committed": Rules("committed"),
     "cursor-stability": Rules("committed", has_cursors=True),
-    "read-atomic": Rules("committed", is_atomic=True),
-    "update-atomic": Rules("committed", is_atomic=True, has_cursors=True),
+    "monotonic-atomic-view": Rules("committed", sees_whole="earlier"),
+    "read-atomic": Rules("committed", is_atomic=True, sees_whole="all"),
+    "update-atomic": Rules("committed", is_atomic=True, has_cursors=True, sees_whole="all"),
     "repeatable-read": Rules("latest", has_cursors=True),
     "snapshot-isolation": Rules("snapshot", is_atomic=True),
     "serializable": Rules("latest", is_atomic=True),
@@ -130,6 +132,8 @@ def _can_commit(operation: Operation, done: list[Operation], states: list[State]
         views += [states[-1].get(key, []) + own[:count] for count in range(1, len(own) + 1)]
         return any(_view(view, has_lists) == value for view in views)
 
+    if RULES[model].sees_whole and not _sees_whole(operation, done, RULES[model].sees_whole, has_lists):
+        return False
     if RULES[model].reads != "snapshot":
         visible = states if RULES[model].reads == "committed" else states[-1:]
         return all(can_read(*read, visible) for read in _reads(operation))
@@ -139,6 +143,21 @@ def _can_commit(operation: Operation, done: list[Operation], states: list[State]
         and not any(_writes(hidden, key) for hidden in done[snapshot:] for key in written)
         and not any(_must_precede(hidden, operation, model) for hidden in done[snapshot:])
         for snapshot in range(len(states))
+    )
+
+
+def _sees_whole(operation: Operation, done: list[Operation], scope: str, has_lists: bool) -> bool:
+    """No read returns an older version than that of a writer which the transaction saw."""
+    sources = []  # each key that was read, and the index of its writer in `done`
+    for key, value, own in _reads(operation):
+        if has_lists or not own:
+            foreign = [each for each in (value or [] if has_lists else [value]) if each not in own]
+            indexes = [index for index, each in enumerate(done) if foreign and foreign[-1] in _writes(each, key)]
+            sources.append((key, max(indexes, default=-1)))
+    return not any(
+        seen > source and _writes(done[seen], key)
+        for position, (key, source) in enumerate(sources)
+        for _, seen in (sources if scope == "all" else sources[:position])
     )
 
 
