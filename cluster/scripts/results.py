@@ -23,7 +23,6 @@ from cluster.telemetry.events import CommandDone, Event, FaultEnded
 lazy from cluster.server_file.secret_references import is_hidden_form
 
 VALUES_MAX = 20  # the most distinct values that are counted for a repeated `get`
-RENUMBERED_NOTE = "renumbered"  # a `heal ID` has ended another fault than in a lab, which can explain a failure
 NO_RESPONSE = CommandResult(CommandOutcome.NO_RESPONSE, "no response before the run ended")
 NOT_RUN = CommandResult(CommandOutcome.NOT_RUN, "the run ended before this line was reached")
 UNFINISHED_OUTCOMES = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
@@ -47,7 +46,7 @@ class LineResult(msgspec.Struct):
     outcome_counts: dict[CommandOutcome, int] = {}
     first_results: dict[CommandOutcome, CommandResult] = {}  # the first result with each outcome
     read_values: dict[str | None, int] = {}  # how often a `get` read each value
-    notes: dict[str, str] = {}  # the first one with each code
+    note: str = ""  # of the first execution that has one
     idle_count: int = 0  # of its faults that had no effect
     idle_reason: str = ""  # of the first of those
 
@@ -59,7 +58,7 @@ class LineResult(msgspec.Struct):
 
     def merge(self, other: LineResult) -> None:
         """Add the executions of the same line in another run."""
-        self.notes = other.notes | self.notes
+        self.note = self.note or other.note
         self.idle_count += other.idle_count
         self.idle_reason = self.idle_reason or other.idle_reason
         for outcome, count in other.outcome_counts.items():
@@ -141,9 +140,6 @@ class ScriptResults:
             result.idle_count += 1
             result.idle_reason = result.idle_reason or event.no_effect
 
-    def add_note(self, index: int, code: str, text: str) -> None:
-        self._results[index].notes.setdefault(code, text)
-
     def record_misses(self, misses: Mapping[str, str]) -> None:
         """Apply `RunChecked.misses`. A lab confirms an aimed fault at once, but its line is done only if it strikes."""
         for index, result in enumerate(self._results):
@@ -155,11 +151,10 @@ class ScriptResults:
 
     def record_end(self, length_us: Micros, active_faults: Container[int]) -> None:
         """Note each line whose first fault is still active, and has a `for` clause that exceeds the run's length."""
-        for index, result in enumerate(self._results):
+        for result in self._results:
             lasted_us = length_us - result.line.at_us
             if result.overall.fault in active_faults and lasted_us < fault_duration_us(result.line):
-                text = f"the fault was cut short after {lasted_us / SECOND:.1f} s, because the run ended"
-                self.add_note(index, "cut short", text)
+                result.note = f"the fault was cut short after {lasted_us / SECOND:.1f} s, because the run ended"
 
     def snapshot(self) -> list[LineResult]:
         """Return a result for every line, as if the run ended now."""
@@ -214,12 +209,11 @@ class ScriptTracker:
         return True
 
 
-def list_line_notes(results: Iterable[LineResult], only_code: str = "") -> list[str]:
+def list_line_notes(results: Iterable[LineResult]) -> list[str]:
     return [
-        f"line {result.line.number}: {display_command(result.line.text)}: {note}"
+        f"line {result.line.number}: {display_command(result.line.text)}: {result.note}"
         for result in results
-        for code, note in result.notes.items()
-        if only_code in ("", code)
+        if result.note
     ]
 
 

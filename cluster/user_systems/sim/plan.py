@@ -93,6 +93,7 @@ class SweepPlan(msgspec.Struct, frozen=True, kw_only=True):
     fault_kinds: tuple[str, ...]
     script: tuple[str, ...]
     numbers_repetitions: bool = True
+    heals_by_listed_id: bool = True
     exploration: Exploration | None = None
     named_kinds: tuple[str, ...] = ()  # those of `fault_kinds` that the user chose, and so some seed must inject
 
@@ -206,6 +207,7 @@ def _build_empty_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         duration_us=plan.duration_us,
         script=plan.script,
         numbers_repetitions=plan.numbers_repetitions,
+        heals_by_listed_id=plan.heals_by_listed_id,
     )
 
 

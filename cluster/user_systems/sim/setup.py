@@ -173,6 +173,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         strike_kinds: The kinds of fault that messages can trigger. An outcome's setup has these faults in `faults`.
         script: The lines of the user's script.
         numbers_repetitions: Whether the faults of the script's `every` lines get IDs.
+        heals_by_listed_id: Whether `heal ID` always ends the fault that the report lists with that ID.
         is_explored: Whether `--explore` chose it. Its faults can interrupt its actions, which may therefore fail.
         point_kinds: Like `strike_kinds`, for crash points that can overlap other faults and actions.
         trigger_kinds: Like `strike_kinds`, for the faults and actions that milestones can trigger.
@@ -202,6 +203,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     strike_kinds: tuple[str, ...] = ()
     script: tuple[str, ...] = ()
     numbers_repetitions: bool = True
+    heals_by_listed_id: bool = True
     overrides: tuple[MessageOverride, ...] = ()
     operations: tuple[PlannedOperation, ...] = ()
     loop_stop: LoopStop = "at-limit"

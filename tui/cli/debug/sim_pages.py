@@ -6,7 +6,6 @@ from pathlib import Path
 import click
 
 from cluster.failure_story.diagnosis import Diagnosis
-from cluster.scripts.results import RENUMBERED_NOTE, list_line_notes
 from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX
 from cluster.telemetry.events import Event
@@ -79,7 +78,6 @@ def _build_page(
         ("reason", "\n".join((outcome.reason, *(outcome.undecided.witness if outcome.undecided else ())))),
         ("settings", ", ".join(outcome.setup.list_settings()) if outcome.setup.is_explored else ""),
         ("runtime", f"{identity.runtime} {identity.runtime_version}"),
-        *(("note", text) for text in list_line_notes(outcome.script_results, RENUMBERED_NOTE)),
         *(("crash", text) for text in outcome.crash_details),
     ]
     run = Timeline(redact(recorded))

@@ -138,7 +138,7 @@ def _format_undecided_application(
     totals = report.totals
     kind = report.verdict.kind
     notes = failure.smallest.notes
-    rows = [(kind.name, failure.finding.evidence), *_note_rows(failure)]
+    rows = [(kind.name, failure.finding.evidence), *_hint_rows(failure)]
     rows += [("note", notes[key]) for key in ("exception", DEAD_THREAD_NOTE) if key in notes]
     rows += _brief_summary_rows(report)
     rows += [row for row in warning_rows(report) if row[0] != "note"]
@@ -161,14 +161,14 @@ def format_preview(found: Sequence[FailureGroup], totals: ProgramTotals) -> Term
     failure = group_by_seed(found)[0][0]
     story = build_group_story(failure)
     rows = [] if story else [("found", _name_servers(failure, failure.finding.evidence))]
-    rows += _note_rows(failure) + _need_rows(failure, totals)
+    rows += _hint_rows(failure) + _need_rows(failure, totals)
     rows.append(("saved", f"{failure.repro} (seed {failure.first.setup.seed}, not yet shrunk)"))
     return TerminalText("\n".join([*(style.format_story(story) if story else ()), *style.format_rows(rows)]))
 
 
-def _note_rows(failure: FailureGroup) -> list[Row]:
-    rows = [("hint", failure.smallest.hint), *(("note", note) for note in failure.notes)]
-    return [(label, _name_servers(failure, text)) for label, text in rows if text]
+def _hint_rows(failure: FailureGroup) -> list[Row]:
+    hint = failure.smallest.hint
+    return [("hint", _name_servers(failure, hint))] if hint else []
 
 
 def _need_rows(failure: FailureGroup, totals: ProgramTotals, label: str = "needs") -> list[Row]:
@@ -241,7 +241,7 @@ def _run_rows(run: Sequence[FailureGroup], totals: ProgramTotals) -> list[Row]:
     size = f"{_describe_work(outcome)}, {format_count(len(outcome.injected), 'fault')}"
     count = f"; found in {failure.count:,} seeds" if failure.count > 1 else ""
     rows = [
-        *_note_rows(failure),
+        *_hint_rows(failure),
         *_need_rows(failure, totals),
         (_label_run(failure), f"seed {outcome.setup.seed}: {size}{count} (see --details)"),
         *_unfinished_rows(failure),

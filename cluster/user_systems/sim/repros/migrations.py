@@ -10,7 +10,7 @@
 | 12 | `signatures`, `CrashPoint.tears`, and the facts of a story as fields |
 | 13 | Patterns that end in `returns data`, and the results of an application's requests and checks |
 | 14 | The options of a cell of `app`, `Dependencies.checksums`, and two more aimed faults |
-| 15 | Masked arguments and scripts, and `ProgramSetup.masked_in_shapes` |
+| 15 | Masked arguments and scripts, `ProgramSetup.masked_in_shapes` and `ProgramSetup.heals_by_listed_id` |
 
 `ProgramSetup` has a switch only where an older repro would otherwise not repeat its stored run.
 """
@@ -28,6 +28,7 @@ _SWITCHES: Final = (
     "numbers_repetitions",  # 11
     "resolves_names",  # 13
     "follows_requests",  # 13
+    "heals_by_listed_id",  # 15
 )
 # The server files and their programs in 0.7.0, whose repros do not record what was shipped.
 _FIRST_SHIPPED: Final = (
@@ -54,7 +55,7 @@ def migrate(document: Document, version: int) -> Document:
         return document
     setup = add_defaults(document["setup"], **dict.fromkeys(_SWITCHES, False))
     setup = add_defaults(setup, extends_final_checks=setup.get("checks_writes", False))  # since version 12
-    plan = add_defaults(document.get("plan") or {}, numbers_repetitions=False)
+    plan = add_defaults(document.get("plan") or {}, numbers_repetitions=False, heals_by_listed_id=False)
     migrated = document | {"format": FORMAT, "setup": setup, "plan": plan}
     if isinstance(diagnosis := document.get("diagnosis"), dict) and isinstance(diagnosis.get("causes"), list):
         migrated["diagnosis"] = diagnosis | {"causes": list(map(_add_cause_facts, diagnosis["causes"]))}

@@ -20,13 +20,13 @@ from cluster.commands.script import ScriptLine
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.faults.fault_table import ActiveFault, FaultTable, describe_ended
+from cluster.faults.fault_table import ActiveFault, FaultTable
 from cluster.faults.plan import partition_sides
 from cluster.lab.supervisor.event_hub import EventHub
 from cluster.scripts import preconditions
 from cluster.scripts.expectation import CANCELLED, CHECK_NAME, ExpectationCheck
 from cluster.scripts.fault_lifecycle import FaultLifecycle
-from cluster.scripts.results import RENUMBERED_NOTE, ScriptResults, repetition_client_name
+from cluster.scripts.results import ScriptResults, repetition_client_name
 from cluster.scripts.schedule import Execution, iter_executions
 from cluster.sim.rng import SeededRng
 from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult, classify_error
@@ -249,8 +249,8 @@ class CommandRunner[StrikerT: StrikeQueue]:
         if command == model.Heal() and not execution.is_random:
             for aim in [each for each in self.aimed if not each.is_random]:
                 self.give_up(aim, "a 'heal' came before its request")
-        if isinstance(command, model.Heal):
-            command = replace(command, ids=self._resolve_ids(command.ids, execution))
+        if isinstance(command, model.Heal) and not self._setup.heals_by_listed_id:
+            command = replace(command, ids=self._shift_ids(command.ids))
         response = self.faults.repair(command, roster, self._name_issuer(execution), self._cancel_repeated)
         return CommandResult(CommandOutcome.DONE, response)
 
@@ -280,22 +280,12 @@ class CommandRunner[StrikerT: StrikeQueue]:
             return repetition_client_name(self.faults.repetition_ids.get(execution.line_index, execution.line.number))
         return NEMESIS if execution.is_random else _SCRIPT_ISSUER
 
-    def _resolve_ids(self, ids: tuple[int, ...], execution: Execution) -> tuple[int, ...]:
-        """Return the faults that `heal` ends. A line that worked in 0.7.0, where `every` had no ID, is unchanged."""
-        former = ids
+    def _shift_ids(self, ids: tuple[int, ...]) -> tuple[int, ...]:
+        """Return what `heal ID` means in a repro up to version 14, which tries first not to count `every` lines."""
+        shifted = ids
         for repetition_id in self.faults.repetition_ids.values():  # in ascending order
-            former = tuple(each + 1 if each >= repetition_id else each for each in former)
-        if former == ids or not all(each in self.faults.table for each in former):
-            return ids
-        faults = tuple(fault for each in former for fault in self.faults.table.find(each))
-        nodes = ",".join(dict.fromkeys(node for fault in faults for node in fault.targets))
-        text = (
-            f"{describe_ended(faults)}, because here 'heal ID' does not count 'every' lines, as in version 0.7.0; "
-            f"`own` counts them. For the same result in both, end a fault with 'heal {nodes}', "
-            "and limit an 'every' with 'every INTERVAL for DURATION COMMAND'"
-        )
-        self.results.add_note(execution.line_index, RENUMBERED_NOTE, text)
-        return former
+            shifted = tuple(each + 1 if each >= repetition_id else each for each in shifted)
+        return shifted if all(each in self.faults.table for each in shifted) else ids
 
     # ---- faults -----------------------------------------------------------------------------------------------------
 

@@ -139,13 +139,11 @@ def build_program_report(
     if totals.presumed_failures:
         failures = format_count(totals.presumed_failures, "failure")
         notes.append(f"counted {failures} with an earlier one of the same check, without testing their needs")
-    # Shrinking removes random faults, which changes the IDs of the others.
-    failure_notes = [note for group in totals.groups.values() for note in group.notes]
     return ProgramReport(
         verdict=verdict,
         unchecked=totals.state_gaps,
         script=totals.script_results,
-        notes=list(dict.fromkeys(list_line_notes(totals.script_results) + failure_notes + notes)),
+        notes=list(dict.fromkeys(list_line_notes(totals.script_results) + notes)),
         warnings=warnings,
         program=program,
         plan=plan,

@@ -10,7 +10,6 @@ from cluster.check.violation import UNKNOWN
 from cluster.commands import display_command
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.failure_story.diagnosis import HANG, UNRECOVERED, VACUOUS, Cause, Diagnosis
-from cluster.scripts.results import RENUMBERED_NOTE, list_line_notes
 from cluster.scripts.schedule import executed_command
 from cluster.sim.sweep.base import FAILURES_MAX, BaseTotals
 from cluster.telemetry.applications.work import Work
@@ -91,11 +90,6 @@ class FailureGroup(msgspec.Struct):
     @property
     def causes(self) -> tuple[Cause, ...]:
         return self.diagnosis.causes if self.diagnosis else ()
-
-    @property
-    def notes(self) -> list[str]:
-        """The notes that every report of the failure must show."""
-        return list_line_notes(self.smallest.script_results, RENUMBERED_NOTE)
 
     @property
     def finding(self) -> Finding:

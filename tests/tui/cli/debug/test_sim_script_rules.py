@@ -86,34 +86,16 @@ def test_older_program_repro_keeps_its_fault_ids(sim):
 
 
 @pytest.mark.exhaustive
-def test_heal_accepts_an_id_that_does_not_count_repetitions(sim):
-    report = sim("every 1s pause n1 100ms\nat 0.5 pause n2\nat 0.7 heal 2", *ECHO, "--for", "1s")
-    assert report["script"][2]["detail"] == "ended #3 pause n2"
-    assert "ended #3 pause n2, because" in report["notes"][0]
-
-
-@pytest.mark.exhaustive
-def test_every_report_of_a_failure_explains_a_renumbered_heal(sim, capsys):
-    script = "at 0.1 every 1s pause n1 800ms\nat 0.3 heal 1\nat 1 expect n1 up for 500ms"
-    report = sim(script, *ECHO, "--for", "2s", "--no-shrink")
-    [note], [failure] = report["notes"], report["violations"]
-    assert "with 'heal n1', and limit an 'every' with 'every INTERVAL for DURATION COMMAND'" in note
-    assert "does not count" in Path(failure["page"]).read_text()
-    run(["sim", *ECHO, "--seeds", "0..0", "--for", "2s", "--script", "script.txt"])
-    assert [note in text for text in capsys.readouterr()] == [True, True]  # the report, and its preview
-    for options in ((), ("--details",), ("--json",)):
-        run(["sim", "--repro", failure["repro"], ECHO[0], *options])
-        assert capsys.readouterr().out.count(note) == 1
-
-    advised = script.replace("every 1s", "every 1s for 200ms").replace("heal 1", "heal n1")
-    report = sim(advised, *ECHO, "--for", "2s")
-    assert (report["exit_code"], report["notes"]) == (0, [])
-
-
-@pytest.mark.exhaustive
-def test_ambiguous_heal_keeps_its_released_meaning(sim):
-    report = sim("every 9s crash n2\nat 0.2 heal 1\nat 0.3 expect n2 up within 500ms", *ECHO, "--for", "1s")
-    assert report["script"][2]["outcome"] == "met"
+def test_heal_ends_the_listed_fault_unless_the_repro_is_older(sim):
+    script = "every 9s pause n0 10ms\nat 0.2 crash n2\nat 0.3 crash n1\nat 0.4 heal 3\nat 0.5 expect all up for 100ms"
+    report = sim(script, *ECHO, "--for", "1s", "--no-shrink")
+    assert report["script"][1]["detail"] == "#3 crash n2"
+    assert report["script"][3]["detail"].startswith("ended #3 crash n2")
+    path = Path(report["violations"][0]["repro"])
+    stored = json.loads(path.read_text())
+    del stored["setup"]["heals_by_listed_id"], stored["plan"]["heals_by_listed_id"]
+    path.write_text(json.dumps(stored | {"format": "faultline repro 14"}))
+    assert sim("", "--repro", str(path), ECHO[0])["script"][3]["detail"].startswith("ended #4 crash n1")
 
 
 @pytest.mark.exhaustive
