@@ -98,8 +98,8 @@ def test_requests_logs_and_checks_are_masked_in_every_output(run, tmp_path):
     for kept in ("SETEX token:U7001 60 ***", "STATEMENT:", "Failing row contains (***)", "api_key=***"):
         assert kept in outputs["recording"]
         assert kept in outputs["repro's recording"]
-    assert "failed: U7001 paid twice with ***" in run("check", "run.rec", status=3)
-    recorded = json.loads(run("check", "run.rec", "--json", status=3))["recorded_checks"]
+    assert "failed: U7001 paid twice with ***" in run("check", "run.rec", status=1)
+    recorded = json.loads(run("check", "run.rec", "--json", status=1))["recorded_checks"]
     assert (recorded[0]["name"], recorded[0]["state"]) == ("paid", "violated")
 
 

@@ -217,7 +217,7 @@ def run_application(user: User) -> None:
     events = user.read_back("out/run.flt")
     assert f"lengths {' '.join(['27'] * 8)}" in events
     assert re.search(r"POST /charges \{.*\*\*\*", events)
-    user.run("check", "out/run.flt", codes=(3,))
+    user.run("check", "out/run.flt", codes=(1,))
 
 
 def simulate_application(user: User) -> None:

@@ -746,7 +746,8 @@ def test_recording_of_an_application_keeps_its_violation_and_has_no_history(tmp_
     (violation,) = report["violations"]
     assert violation["evidence"] == "ticket T3 was sold 2 times (and 1 more line)"
     assert [answer["step"] for answer in report["answers"]] == [44, 49]
-    assert run_json("check", file, exit_code=3)["ops"] == 0
+    checked = run_json("check", file, exit_code=1)
+    assert (checked["verdict"], checked["reason"], checked["ops"]) == ("invalid", "recorded-check", 0)
 
 
 @pytest.mark.exhaustive

@@ -29,7 +29,7 @@ from cluster.core.errors import UsageError
 from cluster.lab.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, translate_errors
 from cluster.lab.session.history_input import source_name
 from cluster.runtime.platform.system import usable_core_count
-from cluster.telemetry.verdict import ExitCode
+from cluster.telemetry.verdict import ExitCode, Finding, FindingKind, decide
 from cluster.text.input_files import RECORDING_MAGIC, starts_with
 from cluster.text.input_limits import MIB
 from cluster.text.plaintext import mask_controls
@@ -67,8 +67,8 @@ HISTORY is a file, or - for standard input. Formats:
   jepsen-log   INFO  jepsen.util - 4  :invoke  :write  1
 
 Recordings from `faultline live --record` and Jepsen's history.edn, history.txt and jepsen.log are accepted
-unchanged, as are arrays of records, UTF-16 and gzip. For an application's recording, the report also lists the
-recorded results of its checks, which do not affect the exit code.
+unchanged, as are arrays of records, UTF-16 and gzip. For an application's recording, the verdict also covers the
+recorded results of its checks, which are not run again.
 
 \b
 Each operation has two records: invoke, then one of these results:
@@ -277,18 +277,33 @@ def _check_history(
         report = check_file(history, options._replace(names_servers=not as_json), observer, data)
     finally:
         observer.end()
+    checks = read_recorded_checks(history) if _is_recording(history) else []
+    history_finding = Finding(FindingKind(report.verdict))
+    overall = decide([history_finding, *(check.finding for check in checks)])
+    is_overruled = overall.kind is not report.verdict
     word = report.verdict.history_word if isinstance(report, WorkloadReport) else report.result.verdict
+    if is_overruled:
+        word = overall.kind.history_word
     with translate_errors(source):
-        if not as_json:
-            _print_report(source, report, width, is_one_of_several=is_one_of_several)
-        document = _build_json_report(report) if as_json else {}
-    if _is_recording(history):
-        checks = read_recorded_checks(history)
-        if checks and as_json:
-            document["recorded_checks"] = [check._asdict() for check in checks]
-        elif checks:
-            _print_lines(format_recorded_checks(source, checks))
-    return _Checked(report.verdict.exit_code, word, document)
+        if as_json:
+            document = _build_json_report(report)
+            if checks:
+                document["recorded_checks"] = [check._asdict() for check in checks]
+            if is_overruled:
+                document |= {"verdict": word, "reason": "recorded-check"}
+            return _Checked(overall.code, word, document)
+        if is_overruled:
+            _print_lines([f"{source}: {word.upper()}  ({overall.reason})"])
+        if not is_overruled or _count_operations(report):
+            label = f"{source}, client history" if is_overruled else source
+            _print_report(label, report, width, is_one_of_several=is_one_of_several)
+    if checks:
+        _print_lines(format_recorded_checks(source, checks))
+    return _Checked(overall.code, word, {})
+
+
+def _count_operations(report: RegisterReport | WorkloadReport) -> int:
+    return report.operation_count if isinstance(report, WorkloadReport) else report.operations.count
 
 
 def _is_recording(path: str) -> bool:

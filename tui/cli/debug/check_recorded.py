@@ -3,17 +3,29 @@
 from contextlib import closing
 from typing import NamedTuple
 
+from cluster.check.history_checker import LINEARIZABLE
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
+from cluster.check.workloads.registry import WORKLOADS
 from cluster.lab.session.recording import Recording
 from cluster.telemetry.events import CheckStatusChanged, LabOpened
+from cluster.telemetry.verdict import Finding, FindingKind
 
 _LABELS = {OK: "passed", VIOLATED: "failed"}
+_HISTORY_CHECKS = (LINEARIZABLE, *WORKLOADS)  # `check` does run these again, perhaps with other options
 
 
 class RecordedCheck(NamedTuple):
     name: str
     state: str
     evidence: str
+
+    @property
+    def finding(self) -> Finding:
+        if self.state == OK:
+            return Finding(FindingKind.REMARK)
+        if self.state == VIOLATED:
+            return Finding(FindingKind.VIOLATED, f"the recorded check '{self.name}' failed")
+        return Finding(FindingKind.UNEXPLAINED, f"the recorded check '{self.name}' has no result")
 
 
 def read_recorded_checks(path: str) -> list[RecordedCheck]:
@@ -25,8 +37,12 @@ def read_recorded_checks(path: str) -> list[RecordedCheck]:
             return []
         checks = {name: RecordedCheck(name, UNKNOWN, "it did not run after the work") for name in lab.checks}
         for event in events:
+            if not isinstance(event, CheckStatusChanged):
+                continue
+            if event.check_name in _HISTORY_CHECKS and event.check_name not in lab.checks:
+                continue
             # A check also passes before the work, when it has checked nothing.
-            if isinstance(event, CheckStatusChanged) and (event.checked_count or event.state == VIOLATED):
+            if event.checked_count or event.state == VIOLATED:
                 checks[event.check_name] = RecordedCheck(event.check_name, event.state, event.evidence)
     return list(checks.values())
 

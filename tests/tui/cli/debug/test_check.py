@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from cluster.check.reporting import registers
 from cluster.lab.session.journal import HistoryFile, Journal
-from cluster.telemetry.events import LabClosed, SupervisorTick
+from cluster.telemetry.events import CheckStatusChanged, LabClosed, SupervisorTick
 from cluster.telemetry.history.history_line import RESET_OPERATION, HistoryLine
 from tests.cluster.check.objects import Store, text
 from tests.cluster.telemetry.sample_events import opened
@@ -567,3 +567,26 @@ def test_recording_with_a_gap_is_rejected(tmp_path: Path, capsys: pytest.Capture
     recording.write_bytes(damaged)
     assert run(["check", str(recording)]) == 2
     assert "a history with gaps" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("states", "code", "headline"),
+    [
+        ({"paid": "ok"}, 0, "LINEARIZABLE"),
+        ({"paid": "ok", "linearizable": "unknown"}, 0, "LINEARIZABLE"),
+        ({"paid": "violated"}, 1, "INVALID  (the recorded check 'paid' failed)"),
+        ({}, 3, "UNKNOWN  (the recorded check 'paid' has no result)"),
+    ],
+)
+def test_verdict_of_an_application_covers_its_recorded_checks(tmp_path, capsys, states, code, headline):
+    recording = tmp_path / "shop.flt"
+    journal = Journal(str(recording), [].append)
+    journal.write(replace(opened(), checks=("paid",)))
+    for line in LINES:
+        journal.write_history(line)
+    for name, state in states.items():
+        journal.write(CheckStatusChanged(98, name, state, "", checked_count=1))
+    journal.write(LabClosed(99, True, "over"))
+    journal.close()
+    assert run(["check", str(recording)]) == code
+    assert capsys.readouterr().out.startswith(f"{recording}: {headline}")
