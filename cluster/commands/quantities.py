@@ -127,12 +127,30 @@ def format_percent(fraction: float) -> str:
 def parse_data_rate(text: str) -> int | None:
     """Parse a data rate such as `64kB/s`, `1MiB/s`, `8Mbit/s` or `512kbps` into bytes per second. k is 1,000."""
     match = _RATE.match(normalize_characters(text).strip())
-    number = _parse_decimal(match[1]) if match is not None else None
-    if match is None or number is None:
+    if match is None or list_rate_readings(text):
         return None
-    # Only `bit` and `bps` mean bits. Any other `b` means bytes, which existing scripts rely on.
-    bits = match[3].lower().startswith("bit") or (match[3] == "b" and match[4] is not None)
-    return int(number * _PREFIX_FACTORS[match[2].lower()] / (8 if bits else 1))
+    return _count_bytes(match, is_bits=match[3] == "b" or match[3].lower().startswith("bit"))
+
+
+def list_rate_readings(text: str) -> tuple[str, ...]:
+    """Return `8MB/s` and `8Mbit/s` for `8Mb/s`, which network engineers read as bits and `tc` as bytes, or ()."""
+    match = _RATE.match(normalize_characters(text).strip())
+    if match is None or match[3] != "b" or match[4] is not None:
+        return ()
+    return f"{match[1]}{match[2]}B/s", f"{match[1]}{match[2]}bit/s"
+
+
+def parse_size(text: str) -> int | None:
+    """Parse a size such as `100B`, `4kb` or `800bits` into bytes."""
+    match = _RATE.match(f"{normalize_characters(text).strip()}/s")
+    return None if match is None else _count_bytes(match, is_bits=match[3].lower().startswith("bit"))
+
+
+def _count_bytes(match: re.Match[str], *, is_bits: bool) -> int | None:
+    number = _parse_decimal(match[1])
+    if number is None:
+        return None
+    return int(number * _PREFIX_FACTORS[match[2].lower()] / (8 if is_bits else 1))
 
 
 def format_data_rate(bytes_per_s: int) -> str:

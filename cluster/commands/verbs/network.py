@@ -16,8 +16,10 @@ from cluster.commands.quantities import (
     format_data_rate,
     format_exact_duration,
     format_percent,
+    list_rate_readings,
     parse_data_rate,
     parse_duration,
+    parse_size,
 )
 from cluster.commands.roster import Pair, Roster, resolve
 from cluster.commands.targets import Links, Selection, Targets, format_targets
@@ -148,6 +150,8 @@ def _parse_random_link_fault(line: Line) -> RandomLinkFault:
 def _parse_throttle(line: Line) -> Throttle:
     links = take_links(line)
     word = line.take("a rate such as 64kB/s")
+    if readings := list_rate_readings(word.text):
+        raise invalid_word(word, f"bytes or bits, as in {' or '.join(readings)}")
     rate = parse_data_rate(word.text)
     if not rate or rate > _BYTES_PER_S_MAX:
         raise invalid_quantity(
@@ -159,7 +163,7 @@ def _parse_throttle(line: Line) -> Throttle:
 def _parse_truncate(line: Line) -> Truncate:
     links = take_links(line)
     word = line.take("a size such as 100B")
-    size_bytes = parse_data_rate(f"{word.text}/s")
+    size_bytes = parse_size(word.text)
     if size_bytes is None or size_bytes > _BYTES_PER_S_MAX:
         raise invalid_quantity(word, "a size such as 100B (at most 10000MB)", "B", "kB")
     return line.end_with(

@@ -183,6 +183,7 @@ WRONG = [
         "heal followers.0",
         "column 6: invalid argument 'followers.0': expected a fault ID, a node or a role (did you mean 'followers'?)",
     ),
+    ("throttle n1 8Mb/s", "column 13: invalid argument '8Mb/s': expected bytes or bits, as in 8MB/s or 8Mbit/s"),
     ("pause leader 2", "column 14: unexpected argument '2' (for a duration, write 2s or 2ms)"),
     ("pause leader 1,500s", "column 14: unexpected argument '1,500s' (for a duration, write 1.5s or 1500s)"),
     (

@@ -125,6 +125,8 @@ def test_common_duration_spellings(text: str, us: int) -> None:
         ("512kbps", 64_000),
         ("512 kbit/s", 64_000),
         ("8 megabit", None),
+        ("8Mb/s", None),
+        ("64kb", None),
         ("1Gbps", 125_000_000),
         ("1 MiB/s", 1_048_576),
         ("2 kbytes/s", 2_000),
@@ -152,12 +154,12 @@ def test_rate_unit_selects_bytes_or_bits(text: str, bytes_per_s: int | None) -> 
         ("Mb", 64_000_000, 8_000_000),
     ],
 )
-def test_released_rate_spellings_mean_bytes_except_bps(
-    unit: str, byte_rate: int, bit_rate: int | None, per_second: str
-) -> None:
-    """The first release read all of these as bytes. In networking, `kbps` and `Mbps` always mean bits."""
-    in_bits = bit_rate is not None and per_second.lower() == "ps"
-    assert q.parse_data_rate(f"64{unit}{per_second}") == (bit_rate if in_bits else byte_rate)
+def test_lowercase_b_is_a_rate_only_in_bps(unit: str, byte_rate: int, bit_rate: int | None, per_second: str) -> None:
+    expected = byte_rate
+    if bit_rate is not None:
+        expected = bit_rate if per_second.lower() == "ps" else None
+    assert q.parse_data_rate(f"64{unit}{per_second}") == expected
+    assert q.parse_size(f"64{unit}") == byte_rate
 
 
 @pytest.mark.parametrize(

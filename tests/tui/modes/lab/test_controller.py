@@ -237,7 +237,7 @@ def test_crashed_and_paused_nodes_do_not_count_for_quorum() -> None:
     assert bench.preview[0] == "A  n2 n3 n4 n5  1 of 5 voters: no quorum, cannot commit"
 
 
-@pytest.mark.parametrize(("rate", "digits"), [("64kb/s", "64,000"), ("8Mb/s", "8,000,000"), ("8Mbps", "1,000,000")])
+@pytest.mark.parametrize(("rate", "digits"), [("64kB/s", "64,000"), ("8MB/s", "8,000,000"), ("8Mbps", "1,000,000")])
 def test_throttle_preview_shows_bytes(rate: str, digits: str) -> None:
     bench = Bench()
     bench.press("colon")

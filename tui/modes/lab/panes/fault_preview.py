@@ -58,7 +58,7 @@ def preview_command(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[
     """Preview the effect of a partition or throttle command. Raise `UsageError` if the command is invalid.
 
     For a partition, list each resulting side and whether it has a quorum. If the target is random (`any`), list the
-    candidate nodes instead. For a throttle, show the rate in bytes, because `64kb/s` could mean bits or bytes.
+    candidate nodes instead. For a throttle, show the rate in bytes.
     For a new leader or round trip in a lab with zones, show what a write will cost.
     """
     command = parse(text, dialect)
