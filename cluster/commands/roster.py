@@ -27,6 +27,7 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
         draw: A random number that selects the node for `any`: `running[draw % len(running)]`.
         forgotten: The former nodes that the `forget` command removed from `nodes`.
         replicas: The servers whose role probe reports a follower, or None if the nodes are not servers.
+        stopped_followers: The nodes that were followers when they went down or were paused.
     """
 
     nodes: tuple[NodeId, ...]
@@ -40,6 +41,7 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
     draw: int = 0
     forgotten: tuple[NodeId, ...] = ()
     replicas: tuple[NodeId, ...] | None = None
+    stopped_followers: tuple[NodeId, ...] = ()
     zones: Zones = NO_ZONES
 
     @property
@@ -111,7 +113,7 @@ def _resolve_target(target: str, roster: Roster) -> tuple[NodeId, ...]:
         case "leader":
             return (_resolve_leader(roster),)
         case "followers":
-            return _require_nodes(_resolve_followers(roster), "no follower is running")
+            return _require_nodes(list_running_followers(roster), "no follower is running")
         case "any":
             running = _require_nodes(roster.running, "no node is running")
             return (running[roster.draw % len(running)],)
@@ -157,14 +159,14 @@ def _resolve_leader(roster: Roster) -> NodeId:
     return roster.leader
 
 
-def _resolve_followers(roster: Roster) -> tuple[NodeId, ...]:
+def list_running_followers(roster: Roster) -> tuple[NodeId, ...]:
     running = roster.running
     candidates = roster.voters if roster.replicas is None else roster.replicas
     return tuple(node for node in candidates if node in running and node != roster.leader)
 
 
 def _resolve_nth_follower(position: int, roster: Roster) -> NodeId:
-    followers = _require_nodes(_resolve_followers(roster), "no follower is running")
+    followers = _require_nodes(list_running_followers(roster), "no follower is running")
     if position > len(followers):
         raise UsageError(f"no node matches 'followers.{position}' (running followers: {', '.join(followers)})")
     return followers[position - 1]

@@ -7,7 +7,7 @@ import msgspec
 from cluster.commands.command import BaseCommand, check_resolvable
 from cluster.commands.line_reader import Line, parse_duration_word, starts_with_target, take_targets
 from cluster.commands.quantities import format_exact_duration
-from cluster.commands.roster import Roster, resolve
+from cluster.commands.roster import Roster, list_running_followers, resolve
 from cluster.commands.targets import Targets, format_targets
 from cluster.commands.verb import (
     ANY_TARGET,
@@ -16,7 +16,7 @@ from cluster.commands.verb import (
     Verb,
 )
 from cluster.commands.words import ParseError, incomplete_command, invalid_word
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, Micros, sorted_by_number
 
 CLUSTER_CONDITIONS = ("leader", "writes")  # conditions on the whole cluster
 NODE_STATES = ("up", "paused", "down", "suspected", "leader", "voter")
@@ -86,7 +86,12 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
         return (self.targets,)
 
     def resolved(self, roster: Roster) -> Self:
-        return msgspec.structs.replace(self, targets=resolve(self.targets, roster)) if self.targets else self
+        targets = self.targets
+        if "followers" in targets and roster.stopped_followers:
+            # A fault needs running nodes, but `followers up` must not pass by leaving out those that are down.
+            followers = sorted_by_number((*list_running_followers(roster), *roster.stopped_followers))
+            targets = (*followers, *(target for target in targets if target != "followers"))
+        return msgspec.structs.replace(self, targets=resolve(targets, roster)) if targets else self
 
     @property
     def window_us(self) -> Micros:

@@ -39,6 +39,7 @@ from cluster.telemetry.events import Event, LabClosed
 from cluster.telemetry.fold import fold
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.leader_request import LeaderCommand
+from cluster.telemetry.queries.roster import list_stopped_followers
 from cluster.telemetry.view import EMPTY
 
 if TYPE_CHECKING:
@@ -167,6 +168,7 @@ class ScriptRun:
         self.expectations.close_overdue()
         command = execution.command
         if isinstance(command, model.Expect):
+            roster = msgspec.structs.replace(roster, stopped_followers=list_stopped_followers(self._view))
             check = ExpectationCheck(command, roster, self._world.now)
             self.expectations.open(check, partial(self._record_result, execution), repetition_id)
         elif isinstance(command, model.Put | model.Get):

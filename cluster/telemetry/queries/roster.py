@@ -31,8 +31,27 @@ def build_roster(view: ClusterView, draw: int = 0) -> Roster:
         draw=draw,
         forgotten=view.forgotten,
         replicas=replicas if view.servers else None,
+        stopped_followers=list_stopped_followers(view),
         zones=view.zones,
     )
+
+
+def list_stopped_followers(view: ClusterView) -> tuple[NodeId, ...]:
+    """Return the voters, or the servers with a role probe, that are down or paused and did not lead until then."""
+    if view.servers:
+        members = tuple(server.node for server in view.servers if server.has_role)
+    else:
+        members = view.lab.voters if view.lab else ()
+    stopped = [node for node in members if node in view.nodes and view.nodes[node].process in ("down", "paused")]
+    return tuple(node for node in stopped if not _has_stopped_as_leader(view, node))
+
+
+def _has_stopped_as_leader(view: ClusterView, node: NodeId) -> bool:
+    # `leader_terms` follows only the newest leader, but other shards have theirs.
+    if any(each.node == node and each.shard and each.role != FOLLOWER for each in view.traffic.counts.nodes):
+        return True
+    stopped_us = view.nodes[node].since_us
+    return any(term.node == node and not 0 < term.resigned_us < stopped_us for term in view.leader_terms)
 
 
 def current_members(view: ClusterView) -> tuple[NodeId, ...]:

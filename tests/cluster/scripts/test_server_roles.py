@@ -18,7 +18,8 @@ def build_view(states, needs_majority=False, is_guessed=False):
     """Build a view from one `STATE[:SHARD]` per server. A server that is down or stale last reported that it leads."""
     words = {f"n{number}": word.partition(":") for number, word in enumerate(states.split(), 1)}
     servers = tuple(
-        ServerInfo(node, node, "db", needs_majority=needs_majority, is_majority_guessed=is_guessed) for node in words
+        ServerInfo(node, node, "db", has_role=True, needs_majority=needs_majority, is_majority_guessed=is_guessed)
+        for node in words
     )
     roles = {"down": "leader", "stale": "leader", "gone": "", "unprobed": ""}
     events = [replace(opened(nodes=tuple(words)), servers=servers)]
@@ -50,6 +51,13 @@ def holds(statement, view):
 def test_every_shard_needs_a_leader(states, needs_majority, has_leader):
     view = build_view(states, needs_majority)
     assert (holds("leader", view), holds("no leader", view)) == (has_leader, not has_leader)
+
+
+@pytest.mark.parametrize(
+    ("states", "are_up"), [("leader follower gone", False), ("gone:a leader:b follower", True), ("leader gone", False)]
+)
+def test_expectation_counts_a_follower_that_is_down(states, are_up):
+    assert holds("followers up", build_view(states)) is are_up
 
 
 def test_roles_apply_to_each_shard():

@@ -174,3 +174,18 @@ def test_sim_command_runs_a_script_and_replays_its_repro(tmp_path: Path, capsys:
     script.write_text("at 1 heal #9")
     assert faultline(["sim", "--seeds", "0..1", "--script", str(script)]) == 3
     assert "line 1: at 1 heal 9: fault #9 is not active" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("fault", "statement", "outcome"),
+    [
+        ("crash follower", "followers up", "missed"),
+        ("pause follower", "followers not paused", "missed"),
+        ("crash n1-n5", "followers down", "met"),
+        ("crash leader", "followers up", "met"),
+        ("pause leader", "followers up", "met"),
+    ],
+)
+def test_expectation_counts_the_nodes_that_stopped_as_followers(fault: str, statement: str, outcome: str) -> None:
+    lines = run_script(f"at 1 {fault} for 1s\nat 1.6 expect {statement} within 100ms").lines
+    assert lines[1].overall.outcome == outcome
