@@ -281,15 +281,11 @@ class ProcessStateChanged(Claim, frozen=True):
     ending: str = ""  # as in `ExternalEvent`
 
 
-class InvariantViolated(Claim, frozen=True, omit_defaults=True):
-    """A checker reported a violation. `evidence` is its one-line summary.
-
-    `turned_off` is the setting that the user turned off, if the violation is the expected result of that.
-    """
+class InvariantViolated(Claim, frozen=True):
+    """A checker reported a violation. `evidence` is its one-line summary."""
 
     invariant: str
     evidence: str
-    turned_off: str = ""
 
 
 class Lack(StrEnum):

@@ -25,7 +25,6 @@ from cluster.debugger.answers.silence import gap_claims, relevant_fault_claims
 from cluster.debugger.answers.step_claims import claims_at_step
 from cluster.debugger.answers.violations import (
     CitedObservation,
-    choose_main_violation,
     describe_violation,
     explain_violation,
     list_violations,
@@ -296,11 +295,11 @@ class ReadOnlyDebugger[RunT: DebuggableRun]:
             # A program's repro opens at its first violation, which the first `to violation` must not skip.
             is_first = self.run.trace.protocols.has_user_nodes and not self._has_gone_to_violation
             step, violation = next((entry for entry in violations if entry[0] > self.step - is_first), violations[-1])
-            result = self._go_to_step(step, describe_violation(self.run.trace, violation))
+            result = self._go_to_step(step, describe_violation(violation))
             trace = self.run.trace
             turns = [f"  {describe_turn(trace, turn)}" for turn in trace.turns_at(step) if turn.is_observed]
             return msgspec.structs.replace(result, text=(*result.text, *turns))
-        return self._go_to_step(self.run.violation_step, describe_violation(self.run.trace, self.run.violation))
+        return self._go_to_step(self.run.violation_step, describe_violation(self.run.violation))
 
     def _go_to_message(self, message_id: int) -> CommandResult:
         message = self.run.find_message(message_id)
@@ -331,8 +330,7 @@ class ReadOnlyDebugger[RunT: DebuggableRun]:
         """Return a suffix that describes the run's violation, or "" if there is none."""
         if self.run.violation is None:
             return ""
-        violation = choose_main_violation(self.run.trace, self.run.violation)
-        return f"; {describe_violation(self.run.trace, violation)}"
+        return f"; {describe_violation(self.run.violation)}"
 
     def _not_found_text(self, pattern: Pattern) -> str:
         since = f" after step {self.step:,}" if self.step else ""

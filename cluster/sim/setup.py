@@ -59,6 +59,8 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
         gossip_checks: Test gossip too: every node keeps setting and deleting its own gossip keys, and all nodes must
             agree on those keys at the end.
         keep_going: Continue after a violation or a missed expectation, unless a node cannot continue.
+        checks_disabled_safeguards: Check pre-vote and check-quorum after an override has turned them off, as up to
+            version 14 of the repro format.
         reenactment: Makes the run repeat a live one, whose commands are in `script`.
     """
 
@@ -79,6 +81,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     gossip_checks: bool = False
     gossip_revision: int = GOSSIP_REVISION
     keep_going: bool = False
+    checks_disabled_safeguards: bool = False
     reenactment: Reenactment | None = None
     zones: Zones = NO_ZONES
 

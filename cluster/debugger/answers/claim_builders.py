@@ -6,7 +6,7 @@ the trace is incomplete.
 The run's protocols, such as Raft and gossip, add their own details through a `ProtocolSet`.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
 from msgspec.structs import replace
 
@@ -167,7 +167,7 @@ def build_gap_claim(gap: Gap, step: int) -> TraceIncomplete:
 # ---- faults and processes --------------------------------------------------------------------------------------------
 
 
-def build_external_event_claim(external_event: ExternalEvent, expected_violations: Mapping[str, str] = {}) -> Claim:
+def build_external_event_claim(external_event: ExternalEvent) -> Claim:
     """Return the claim for an external event: a fault, a setting, a process state or an invariant violation."""
     event = external_event.event
     if isinstance(event, FaultBegan):
@@ -177,8 +177,7 @@ def build_external_event_claim(external_event: ExternalEvent, expected_violation
     if isinstance(event, PlacesChanged):
         return claims.SettingChanged(external_event.step, event.text, is_undone=event.cause != "command")
     if isinstance(event, CheckStatusChanged):
-        turned_off = expected_violations.get(event.check_name, "")
-        return claims.InvariantViolated(external_event.step, event.check_name, event.evidence, turned_off)
+        return claims.InvariantViolated(external_event.step, event.check_name, event.evidence)
     return claims.ProcessStateChanged(external_event.step, event.node, event.state, event.reason, external_event.ending)
 
 

@@ -79,11 +79,6 @@ def _conclude_generic(chain: Sequence[Claim]) -> Cause:
 def _conclude_violation(violation: claims.InvariantViolated, chain: Sequence[Claim], bugs: Sequence[str]) -> Cause:
     """A correct protocol keeps its invariants under faults, so name none, unless it erased a disk."""
     check = display_check(violation.invariant)
-    if setting := violation.turned_off:
-        return Cause(
-            f"This is expected, because you turned {setting} off: {violation.evidence}. "
-            f"The check '{check}' only confirms that the setting is off, so this is not a bug."
-        )
     text = f"The check '{check}' failed: {violation.evidence}."
     if len(bugs) == 1:
         return Cause(f"{text} The injected bug {bugs[0]} {INJECTED_BUGS[bugs[0]].description}.")

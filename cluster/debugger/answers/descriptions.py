@@ -3,7 +3,7 @@
 A turn's *protocol events* are notable things that happened in it besides its effects, such as the start of a suspicion.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from typing import Final
 
 from cluster.core.types import SECOND, Micros, NodeId
@@ -75,6 +75,6 @@ def describe_sent_messages(protocols: ProtocolSet, turn: Turn) -> list[str]:
     return [rendering.render(claim) for claim in build_sent_claims(protocols, turn)]
 
 
-def describe_external_event(external_event: ExternalEvent, expected_violations: Mapping[str, str] = {}) -> str:
-    """Describe a fault, a process change or a violation. `expected_violations` is that of the `RunTrace`."""
-    return rendering.render(build_external_event_claim(external_event, expected_violations))
+def describe_external_event(external_event: ExternalEvent) -> str:
+    """Describe a fault, a process change or a violation."""
+    return rendering.render(build_external_event_claim(external_event))

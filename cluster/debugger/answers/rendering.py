@@ -75,13 +75,8 @@ def format_loss_cause(cause: str, fault_id: int) -> str:
     return f"{_LOSS_CAUSE_TEXTS[cause]} (fault #{fault_id})" if fault_id else _LOSS_CAUSE_TEXTS[cause]
 
 
-def format_violation(check_name: str, evidence: str, turned_off: str = "") -> str:
-    """Format a violation, such as `'election safety' violated: …`. `check_name` identifies the invariant.
-
-    `turned_off` is the setting that the user turned off, if the violation is the expected result of that.
-    """
-    if turned_off:
-        return f"expected with {turned_off} off: {evidence} (check '{display_check(check_name)}')"
+def format_violation(check_name: str, evidence: str) -> str:
+    """Format a violation, such as `'election safety' violated: …`. `check_name` identifies the invariant."""
     return f"'{display_check(check_name)}' violated: {evidence}"
 
 
@@ -270,7 +265,7 @@ def _render_process_state_changed(claim: claims.ProcessStateChanged) -> str:
 
 @render.register
 def _render_invariant_violated(claim: claims.InvariantViolated) -> str:
-    return format_violation(claim.invariant, claim.evidence, claim.turned_off)
+    return format_violation(claim.invariant, claim.evidence)
 
 
 @render.register

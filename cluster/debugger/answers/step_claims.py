@@ -17,7 +17,7 @@ from cluster.telemetry.tracing.turns import ExternalEvent, Turn
 
 def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
     """List everything that the trace contains for one step."""
-    events = [build_external_event_claim(record, trace.expected_violations) for record in trace.events_at(step)]
+    events = [build_external_event_claim(record) for record in trace.events_at(step)]
     for turn in trace.turns_at(step):
         events += [
             build_turn_or_gap_claim(trace, turn),

@@ -60,21 +60,8 @@ class CheckFailure(Protocol):
     def evidence(self) -> str: ...
 
 
-def describe_violation(trace: RunTrace, violation: CheckFailure) -> str:
-    """Format a violation of this run in one line."""
-    turned_off = trace.expected_violations.get(violation.check_name, "")
-    return format_violation(violation.check_name, violation.evidence, turned_off)
-
-
-def choose_main_violation(trace: RunTrace, first: CheckFailure, until_us: Micros | None = None) -> CheckFailure:
-    """Return the violation that sums up a run: `first`, unless that is expected and would hide one that is not."""
-    if first.check_name not in trace.expected_violations:
-        return first
-    for _, violation in list_violations(trace):
-        is_in_time = until_us is None or violation.at_us < until_us
-        if is_in_time and violation.check_name not in trace.expected_violations:
-            return violation
-    return first
+def describe_violation(violation: CheckFailure) -> str:
+    return format_violation(violation.check_name, violation.evidence)
 
 
 def explain_violation(
@@ -101,9 +88,8 @@ def explain_violation(
     query = ViolationQuery(step, violation.check_name, detail, cited, proof_steps, violation.at_us)
     causes = explainer.explain_violation(trace, query, nodes)
     bugs = [claims.BugInjected(0, name) for name in injected_bugs if name in INJECTED_BUGS]
-    turned_off = trace.expected_violations.get(violation.check_name, "")
     return [
-        claims.InvariantViolated(step, violation.check_name, violation.evidence, turned_off),
+        claims.InvariantViolated(step, violation.check_name, violation.evidence),
         *proof,
         *(explain_step(trace, step) if causes is None else causes),
         *(() if proof else bugs),

@@ -149,7 +149,7 @@ def explain_step(trace: RunTrace, step: int) -> list[Claim]:
     turns = sorted(trace.turns_at(step), key=partial(_significance_key, trace))
     if turns:
         return explain_turn(trace, turns[-1])
-    events = [build_external_event_claim(record, trace.expected_violations) for record in trace.events_at(step)]
+    events = [build_external_event_claim(record) for record in trace.events_at(step)]
     lost = [loss for loss in trace.losses if loss.step == step]
     return events or (explain_message(trace, lost[0].number) if lost else [])
 

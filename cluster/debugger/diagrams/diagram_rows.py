@@ -4,7 +4,6 @@ A row covers one or more steps of the run. For example, the four vote requests o
 """
 
 from collections import Counter
-from collections.abc import Container
 
 import msgspec
 
@@ -78,6 +77,5 @@ def is_first_start(external_event: ExternalEvent) -> bool:
     )
 
 
-def is_violation_row(row: DiagramRow, ignored_checks: Container[str] = ()) -> bool:
-    checks = [record.event.check_name for record in row.events if isinstance(record.event, CheckStatusChanged)]
-    return any(check not in ignored_checks for check in checks)
+def is_violation_row(row: DiagramRow) -> bool:
+    return any(isinstance(record.event, CheckStatusChanged) for record in row.events)

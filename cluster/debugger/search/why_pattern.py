@@ -88,7 +88,7 @@ def _find_causes_of_newest_match(trace: RunTrace, pattern: Pattern, step: int) -
         return explain_message(trace, newest.message_id)
     turn = find_matching_turn(trace, pattern, newest)
     if turn is None:
-        return [build_external_event_claim(each, trace.expected_violations) for each in trace.events_at(newest.step)]
+        return [build_external_event_claim(each) for each in trace.events_at(newest.step)]
     return explain_turn(trace, turn)
 
 

@@ -69,8 +69,6 @@ class RunTrace:
     def __init__(self, protocols: ProtocolSet) -> None:
         self.protocols = protocols
         self.first_step = 0  # above 0 in a trimmed trace
-        # The checks that must fail because the user turned a setting off, each with that setting.
-        self.expected_violations: dict[str, str] = {}
         self.start_policy = Policy()  # what all built-in nodes shared when they started
         self.place_changes: list[tuple[int, PlacesChanged]] = []  # each with its step
         self.turns: list[Turn] = []

@@ -19,7 +19,6 @@ from cluster.debugger.search.patterns import Match, Pattern, find_matches
 from cluster.debugger.traces.trace import RunTrace, TracedMessage
 from cluster.reports.skips import Skips
 from cluster.sim.branches.lab_reporter import LabReporter
-from cluster.sim.branches.safeguards import find_expected_violations
 from cluster.sim.checking.run_checker import RunListener
 from cluster.sim.run import Outcome, build_outcome
 from cluster.sim.scripting.no_effect import NoEffect
@@ -59,7 +58,6 @@ class Branch:
         self.fork_step = fork_step
         self.asked_at_us: Micros = 0
         self.trace = RunTrace(find_protocols(setup.zones))
-        self.trace.expected_violations = find_expected_violations(setup)
         self._turn_recorder = TurnRecorder(self.trace.add, LabReporter(self._add_event))
         self.step_views = StepViews(self.trace, self._turn_recorder.step_times_us)
         self._stepped_run = SteppedRun(setup, run_listener, self._turn_recorder)

@@ -32,6 +32,7 @@ from cluster.core.raft.ready import (
 )
 from cluster.core.types import Role
 from cluster.reports.skips import Skips
+from cluster.sim.checking.safeguards import CHECK_BY_SAFEGUARD
 from cluster.sim.counters import RunCounters
 from cluster.sim.setup import Setup, StagedSetup
 from cluster.sim.workload.hot_keys import generation_of_key
@@ -125,6 +126,13 @@ class RunChecker:
         self._recent_hot_keys: dict[str, None] = {}  # the newest keys, and older ones with open operations
         self._last_forgotten_generation = -1
         self._deferred: dict[str, Violation] = {}  # with `Setup.keep_going`, the first violation of each check
+        self._skipped_checks: set[str] = set()
+
+    def skip_safeguard(self, setting: str) -> None:
+        """Stop checking a safeguard that the user has turned off. One that `--break` turned off stays a bug."""
+        setup = self._world.setup
+        if setting not in setup.injected_bugs and not setup.checks_disabled_safeguards:
+            self._skipped_checks.add(CHECK_BY_SAFEGUARD[setting])
 
     def report_violation(self, violation: Violation) -> None:
         """Raise `ViolationFound`. With `Setup.keep_going`, raise it in a step of its own, and once per check."""
@@ -153,9 +161,10 @@ class RunChecker:
         """Send an event to the listener and the monitors."""
         if self._run_listener is not None:
             self._run_listener(event)
-        violations = self._feed(event)
-        if violations:
-            self.report_violation(violations[0])
+        for violation in self._feed(event):
+            if violation.check_name not in self._skipped_checks:
+                self.report_violation(violation)
+                break
         if type(event) in _GOSSIP_MONITOR_EVENTS:
             self._world.gossip_checker.check_event(cast("Event", event))
 

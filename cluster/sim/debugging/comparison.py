@@ -14,7 +14,7 @@ from cluster.core.types import MS, Micros, NodeId
 from cluster.debugger.answers.descriptions import describe_turn, format_seconds
 from cluster.debugger.answers.rendering import render
 from cluster.debugger.answers.step_claims import claims_at_step
-from cluster.debugger.answers.violations import CheckFailure, choose_main_violation, describe_violation
+from cluster.debugger.answers.violations import CheckFailure, describe_violation
 from cluster.debugger.debuggable_run import DebuggableRun
 from cluster.sim.branches.branch import Branch
 from cluster.sim.questions.faults import RunFault, list_faults
@@ -105,15 +105,14 @@ def _compare_until(base: DebuggableRun, other: DebuggableRun, until_us: Micros, 
 def _find_violation(branch: DebuggableRun, until_us: Micros) -> CheckFailure | None:
     if branch.violation is None or branch.at_us(branch.violation_step) >= until_us:
         return None
-    return choose_main_violation(branch.trace, branch.violation, until_us)
+    return branch.violation
 
 
 def _compare_violations(base: DebuggableRun, other: DebuggableRun, until_us: Micros) -> list[str]:
-    """An expected violation is not a finding: it only repeats the change that the user made."""
     clauses = []
     for branch in (base, other):
         violation = _find_violation(branch, until_us)
-        if violation is not None and violation.check_name not in branch.trace.expected_violations:
+        if violation is not None:
             clauses.append(f"branch {branch.name} violates '{display_check(violation.check_name)}'")
     if len(clauses) == 1:
         return [f"only {clauses[0]}"]
@@ -193,7 +192,7 @@ def _describe_leadership(branch: Branch, step: int) -> str:
 def _describe_verdict(branch: Branch, until_us: Micros) -> str:
     violation = _find_violation(branch, until_us)
     if violation is not None:
-        return describe_violation(branch.trace, violation)
+        return describe_violation(violation)
     if branch.setup.reenactment is not None:
         return "all invariants hold, but the simulated clients differ from the live ones"
     return "all invariants hold"

@@ -10,7 +10,6 @@ from typing import Any, ClassVar, Final
 import msgspec
 
 from cluster.commands import model
-from cluster.commands.settings import SAFEGUARDS
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.debugger import debug_commands
@@ -188,10 +187,6 @@ class Debugger(BranchingDebugger[Branch]):
         override = format_override(Override(self.step + 1, action))
         kept = [line for line in self.run.setup.overrides if int(line.split()[1]) <= self.step + 1]
         setup = msgspec.structs.replace(self.run.setup, overrides=(*kept, override))
-        match action:
-            case debug_commands.LabCommand(model.SetSetting(setting=setting)) if setting in SAFEGUARDS:
-                # The safeguard's own check would end the run before any consequence could be seen.
-                setup = msgspec.structs.replace(setup, keep_going=True)
         branch = Branch(name, setup, self.run.name, self.step)
         branch.advance_to(self.step + 1)
         return branch

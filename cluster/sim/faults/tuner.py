@@ -16,7 +16,15 @@ from msgspec.structs import replace
 from cluster.commands import display_command, model
 from cluster.commands.places import Places, PlacesCommand, describe_command
 from cluster.commands.roster import Roster
-from cluster.commands.settings import STARTUP_SETTINGS, bug_settings, display_setting, is_client_setting, with_setting
+from cluster.commands.settings import (
+    SAFEGUARDS,
+    STARTUP_SETTINGS,
+    bug_settings,
+    bugs_in,
+    display_setting,
+    is_client_setting,
+    with_setting,
+)
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.tuning import Tuning, TuningChange, check_interval_fits_timeout, parse_change, with_tuning
 from cluster.core.effects import Retune
@@ -156,6 +164,8 @@ class Tuner:
                 return
         self.set(command)
         world = self._world
+        if command.setting in SAFEGUARDS and command.setting in bugs_in(world.policy):
+            world.checker.skip_safeguard(command.setting)
         for host in world.hosts.values():
             if host.replica is not None:
                 host.replica.set_raft_policy(self.take_start_policy(host.node).raft)

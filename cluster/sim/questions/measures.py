@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 
 from cluster.core.types import MS, Micros, NodeId
-from cluster.sim.branches.safeguards import CHECK_BY_SAFEGUARD
+from cluster.sim.checking.safeguards import CHECK_BY_SAFEGUARD
 from cluster.sim.questions.observation import Observation, Period
 from cluster.sim.questions.zone_writes import Median, ZoneWrites, find_typical, is_different, rank
 

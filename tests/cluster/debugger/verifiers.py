@@ -766,7 +766,6 @@ def verify_invariant_violated(claim, facts):
         (facts.truth.steps, violation.check_name, violation.evidence),
         "the violation",
     )
-    require(not claim.turned_off, "no setting is turned off in these runs")
 
 
 @verifies(claims.Outage)

@@ -12,7 +12,6 @@ import msgspec
 
 from cluster.commands import display_command
 from cluster.reports.base_report import Report
-from cluster.sim.branches.safeguards import find_expected_violations
 from cluster.sim.repros.failure_files import FailureFiles
 from cluster.sim.repros.repro import SIMULATOR_REVISION, Repro, build_repro, encode_repro, is_same_run, try_replay
 from cluster.sim.repros.repro_search import search_for_violation
@@ -159,8 +158,6 @@ def _format_report(report: _ReplayReport, path: str) -> Iterator[str]:
     replayed = _violation_from_outcome(outcome)
     if is_same_run(repro, outcome):
         yield from _format_violation("result", replayed)
-        if setting := find_expected_violations(repro.setup).get(replayed.monitor):
-            yield f"This is expected, because a debugger change turned {setting} off."
         return
     yield from _format_violation("stored result", _violation_from_repro(repro))
     if outcome is None:

@@ -21,7 +21,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros
 from cluster.debugger import debug_commands
 from cluster.debugger.answers.reasons import Reason
-from cluster.debugger.answers.violations import choose_main_violation, describe_violation
+from cluster.debugger.answers.violations import describe_violation
 from cluster.debugger.built_in.recorded_run import RecordedRun
 from cluster.debugger.debuggable_run import DebuggableRun
 from cluster.debugger.debugger import CommandResult, ReadOnlyDebugger
@@ -263,7 +263,7 @@ def build_branch(run: DebuggableRun, held_messages: tuple[int, ...] = (), diagra
     """
     violation = ""
     if run.violation is not None:
-        violation = describe_violation(run.trace, choose_main_violation(run.trace, run.violation))
+        violation = describe_violation(run.violation)
     rows = (diagram or Diagram(run.trace)).rows()
     rows += tuple(
         [

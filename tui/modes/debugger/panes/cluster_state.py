@@ -57,18 +57,13 @@ def render_violation(branch: Branch, step: int) -> list[Span]:
     """Describe the latest invariant violation at or before `step`.
 
     If all violations come later, name the step of the first one. Return [] if the branch has no violation.
-    An expected violation is described only if the branch has no other.
     """
     trace = branch.trace
     violations = list_violations(trace)
-    unexpected = [(at, check) for at, check in violations if check.check_name not in trace.expected_violations]
-    if violations and not unexpected:
-        settings = [trace.expected_violations[check.check_name] for at, check in violations if at <= step]
-        return [Span(f"expected with {settings[-1]} off: its check fails", "text")] if settings else []
-    if so_far := [check for at, check in unexpected if at <= step]:
+    if so_far := [check for at, check in violations if at <= step]:
         text = format_violation(so_far[-1].check_name, so_far[-1].evidence)
         return [Span(f"✖ {trace.protocols.name_servers(text)}", "bad")]
-    return [Span(f"invariant violated at step {unexpected[0][0]:,}", "warn")] if unexpected else []
+    return [Span(f"invariant violated at step {violations[0][0]:,}", "warn")] if violations else []
 
 
 def _describe_missing_leader(branch: Branch, step: int, states: Mapping[NodeId, lifelines.NodeAtStep]) -> str:

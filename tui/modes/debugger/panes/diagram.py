@@ -216,9 +216,9 @@ def _draw_external_event(line: LineBuffer, trace: RunTrace, row: DiagramRow, wid
     )
     line.put(_GUTTER_WIDTH, "━" * (width - _GUTTER_WIDTH), "cut" if begins else "line")
     style = "warn" if begins else "text"
-    if is_violation_row(row, ignored_checks=trace.expected_violations):
+    if is_violation_row(row):
         style = "bad"
-    label = trace.protocols.name_servers(f" {labels.describe_external_events(row.events, trace.expected_violations)} ")
+    label = trace.protocols.name_servers(f" {labels.describe_external_events(row.events)} ")
     text_width = width - _GUTTER_WIDTH - 3
     if (
         len(label) > text_width and trace.protocols.has_user_nodes

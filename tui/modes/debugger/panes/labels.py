@@ -5,7 +5,7 @@ The diagram shows the first one that fits.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
 from cluster.commands import display_command
@@ -139,9 +139,7 @@ def _format_message_counts(count_by_kind: Counter[str]) -> list[str]:
     return amounts + ([f"{others - responses} others"] if others > responses else [])
 
 
-def describe_external_events(
-    external_events: Sequence[ExternalEvent], expected_violations: Mapping[str, str] = {}
-) -> str:
+def describe_external_events(external_events: Sequence[ExternalEvent]) -> str:
     """Describe the faults, violations and process changes of one row, as in `#1 crash n3 for 1s: n3 is down`."""
     faults = []
     processes: dict[str, dict[NodeId, None]] = {}
@@ -151,8 +149,6 @@ def describe_external_events(
                 faults.append(f"#{number} {display_command(text)}")
             case FaultEnded(id=number, reason=why):
                 faults.append(f"#{number} ended ({why})")
-            case CheckStatusChanged(check_name=check_name, evidence=evidence) if check_name in expected_violations:
-                faults.append(format_violation(check_name, evidence, expected_violations[check_name]))
             case CheckStatusChanged(check_name=check_name, evidence=evidence):
                 faults.append(f"✖ {format_violation(check_name, evidence)}")
             case PlacesChanged():

@@ -61,7 +61,7 @@ def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[R
     if row.kind == EXTERNAL_EVENT:
         for external_event in row.events:
             yield from wrap_to_rows(
-                trace.protocols.name_servers(describe_external_event(external_event, trace.expected_violations)),
+                trace.protocols.name_servers(describe_external_event(external_event)),
                 width,
                 "text",
             )

@@ -70,7 +70,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 def explain_row(trace: RunTrace, row: DiagramRow) -> str:
     """Explain a row in one or two sentences."""
     if row.kind == EXTERNAL_EVENT:
-        events = labels.describe_external_events(row.events, trace.expected_violations)
+        events = labels.describe_external_events(row.events)
         return f"{events}.{'' if row.step else _INTRODUCTION}"
     if row.kind == FOLD:
         return f"Routine traffic: {labels.fold_labels(row)[0]}. No roles or votes change. Press enter to expand."

@@ -70,10 +70,8 @@ def explain_missing_causes(view: DebugView, ui: UiState) -> str:
     row = selection.selected_row(view, ui)
     if row is not None and row.kind == FOLD:
         return "Collapsed messages. Press enter to expand the row, then w to explain one message."
-    if row is not None and is_violation_row(row, ignored_checks=view.branch.trace.expected_violations):
-        return "A checker reported an invariant violation. Press w to see its causes."
     if row is not None and is_violation_row(row):
-        return "This check fails as expected, because you turned its setting off. Press w for the details."
+        return "A checker reported an invariant violation. Press w to see its causes."
     if view.branch.trace.protocols.server_names:
         return causality.UNTRACED_SERVERS
     is_start = row is None or all(map(is_first_start, row.events))
