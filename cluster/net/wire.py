@@ -75,13 +75,17 @@ class ClientReplies(msgspec.Struct, frozen=True, array_like=True, tag="as", gc=F
     replies: tuple[ClientReply, ...]
 
 
-class GossipDatagram(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A gossip message. `target` is inside the signed body so that a datagram cannot be replayed at another node."""
+class GossipDatagram(msgspec.Struct, frozen=True, array_like=True, gc=False, omit_defaults=True):
+    """A gossip message. `target` is inside the signed body so that a datagram cannot be replayed at another node.
+
+    In a SYN, `syn_sent_us` is the lab time of its sending. An ACK echoes that of the newest SYN from its target.
+    """
 
     sender: str
     target: str
     epoch: int
     message: GossipMessage
+    syn_sent_us: int = 0
 
 
 Handshake = Challenge | Proof | Accepted

@@ -9,7 +9,7 @@ from typing import Final, Protocol, cast
 
 from cluster.core.errors import ProtocolError
 from cluster.core.gossip.messages import GossipMessage
-from cluster.core.types import DATAGRAM_BYTES_MAX, NodeId
+from cluster.core.types import DATAGRAM_BYTES_MAX, Micros, NodeId
 from cluster.lab.node.listener import Identity
 from cluster.lab.node.warning_log import WarningLog
 from cluster.net import wire
@@ -29,14 +29,14 @@ class DatagramSender(Protocol):
 
 
 class GossipEndpoint(asyncio.DatagramProtocol):
-    """The node's UDP endpoint. `on_message(sender, message)` receives authenticated messages addressed to this node."""
+    """The node's UDP endpoint. `on_datagram` receives the authenticated datagrams that are addressed to this node."""
 
     def __init__(
-        self, identity: Identity, on_message: Callable[[NodeId, GossipMessage], None], warnings: WarningLog
+        self, identity: Identity, on_datagram: Callable[[wire.GossipDatagram], None], warnings: WarningLog
     ) -> None:
         self.overflowed = 0
         self._identity = identity
-        self._deliver_message = on_message
+        self._deliver = on_datagram
         self._warnings = warnings
         self._transport: DatagramSender | None = None
 
@@ -45,10 +45,11 @@ class GossipEndpoint(asyncio.DatagramProtocol):
         self._transport = cast(DatagramSender, transport)
         allow_datagram_size(transport.get_extra_info("socket"), DATAGRAM_BYTES_MAX)
 
-    def encode_signed(self, to: NodeId, message: GossipMessage) -> bytes:
+    def encode_signed(self, to: NodeId, message: GossipMessage, syn_sent_us: Micros) -> bytes:
         """Encode and sign a datagram for `to`. Raises `ProtocolError` if it is too large."""
         identity = self._identity
-        return wire.encode_datagram(identity.secret, wire.GossipDatagram(identity.node, to, identity.epoch, message))
+        datagram = wire.GossipDatagram(identity.node, to, identity.epoch, message, syn_sent_us)
+        return wire.encode_datagram(identity.secret, datagram)
 
     def send(self, to: NodeId, data: bytes) -> None:
         """Send a signed datagram, or drop and count it if the buffer is full."""
@@ -71,7 +72,7 @@ class GossipEndpoint(asyncio.DatagramProtocol):
                 "stray", f"datagram ignored: unexpected sender or target ({datagram.sender!r} to {datagram.target!r})"
             )
             return
-        self._deliver_message(datagram.sender, datagram.message)
+        self._deliver(datagram)
 
     def error_received(self, error: Exception) -> None:
         """Ignore every socket error, typically "port unreachable". The failure detector notices dead peers."""

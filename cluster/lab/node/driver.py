@@ -308,8 +308,11 @@ class Driver:
 
     def _handle(self, input: ReplicaInput | AwaitedCommand, node_us: Micros, lab_us: Micros) -> None:
         kind = type(input)
-        if kind is FromPeer or kind is FromGossip:
+        if kind is FromPeer:
             self._round_trips.record_received(input.sender, input.message, lab_us)  # type: ignore[union-attr]
+        elif type(input) is FromGossip:
+            if (sent_us := self._transport.echoes_us.pop(input.sender, None)) is not None:
+                self._round_trips.add_sample(input.sender, max(0, lab_us - sent_us))
         elif kind is OperatorCommand:
             self._execute_command(input, 0, node_us, lab_us)  # type: ignore[arg-type]
             return
@@ -354,7 +357,6 @@ class Driver:
         self._storage.submit(effect, lab_us)
 
     def _send_gossip(self, effect: SendGossip, lab_us: Micros) -> None:
-        self._round_trips.record_sent(effect.to, effect.message, lab_us)
         self._transport.send_gossip(effect.to, effect.message, lab_us)
 
     def _report(self, effect: EmitEvent, lab_us: Micros) -> None:

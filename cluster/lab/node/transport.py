@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any, Protocol
 
 from cluster.core.errors import ProtocolError
-from cluster.core.gossip.messages import GossipMessage
+from cluster.core.gossip.messages import Ack, GossipMessage, Syn
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.lab.node.datagrams import GossipEndpoint
 from cluster.lab.node.dialer import Dialer
@@ -50,6 +50,9 @@ class Transport:
         self.sent = 0
         self.gossip_bytes_sent = 0
         self.codec = codec
+        # By peer: when this node sent the SYN that the newest ACK echoes. The driver removes what it has read.
+        self.echoes_us: dict[NodeId, Micros] = {}
+        self._received_syns_us: dict[NodeId, Micros] = {}  # by peer: when it sent its newest SYN
         self._identity = identity
         self._shim = shim
         self._inbox = inbox
@@ -121,8 +124,13 @@ class Transport:
 
     def send_gossip(self, to: NodeId, message: GossipMessage, now_us: Micros) -> None:
         """Send a gossip datagram, subject to the active faults."""
+        syn_sent_us = 0
+        if type(message) is Syn:
+            syn_sent_us = now_us
+        elif type(message) is Ack:
+            syn_sent_us = self._received_syns_us.get(to, 0)
         try:
-            data = self._datagrams.encode_signed(to, message)
+            data = self._datagrams.encode_signed(to, message, syn_sent_us)
         except ProtocolError as error:
             self._warnings.add("oversized", f"cannot send gossip to {to}: {error}")
             return
@@ -196,11 +204,17 @@ class Transport:
         if self._sessions.get(session.peer) is session:
             del self._sessions[session.peer]
 
-    def _on_gossip(self, sender: NodeId, message: GossipMessage) -> None:
-        if self._shim.admits(sender):
-            self._inbox.add_gossip(sender, message)
-        else:
+    def _on_gossip(self, datagram: wire.GossipDatagram) -> None:
+        sender = datagram.sender
+        message = datagram.message
+        if not self._shim.admits(sender):
             self._shim.report_blocked(sender, (message,))
+            return
+        if type(message) is Syn:
+            self._received_syns_us[sender] = datagram.syn_sent_us
+        elif type(message) is Ack and datagram.syn_sent_us:
+            self.echoes_us[sender] = datagram.syn_sent_us
+        self._inbox.add_gossip(sender, message)
 
 
 class PeerSession:

@@ -15,7 +15,6 @@ from cluster.commands.roster import Pair
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.faults.plan import LinkFault
 from cluster.telemetry.event_types.service_report import ZoneService
-from cluster.telemetry.events import NodeState
 from cluster.telemetry.queries.memoize import memoize_last
 from cluster.telemetry.queries.quorum import (
     QUORUM,
@@ -113,14 +112,6 @@ def _has_backlog(view: ClusterView, leader: NodeId, voter: NodeId) -> bool:
 
 def _is_erratic(link: LinkFault) -> bool:
     return bool(link.loss or link.reorder or link.jitter_us or link.bytes_per_s)
-
-
-def list_round_trips_us(view: ClusterView, state: NodeState) -> dict[NodeId, Micros]:
-    """Return the round trips that a node has measured, but none that is shorter than the distance.
-
-    With several gossip exchanges on the way, a node can mistake the response to an earlier one for that to its sample.
-    """
-    return {peer: max(rtt_us, 2 * view.zones.one_way_us(state.node, peer)) for peer, rtt_us in state.rtt}
 
 
 def count_in_flight(view: ClusterView, leader: NodeId, follower: NodeId) -> int:

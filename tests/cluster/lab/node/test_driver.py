@@ -72,6 +72,7 @@ class FakeEnvironment:
     def __init__(self) -> None:
         self.done: list[Any] = []
         self.quick_writes = 0
+        self.echoes_us: dict[str, Micros] = {}
 
     def send_peer(self, to: str, message: object, now_us: Micros) -> None:
         self.done.append(("peer", to, message))

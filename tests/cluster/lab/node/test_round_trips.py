@@ -1,6 +1,5 @@
 """Round-trip times measured from the node's own messages."""
 
-from cluster.core.gossip.messages import Ack, Syn
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, Entry
 from cluster.core.types import SECOND
 from cluster.lab.node.round_trips import RttEstimator
@@ -48,11 +47,3 @@ def test_lost_response_gives_no_sample_and_blocks_nothing() -> None:
     trips.record_sent("n2", beat(4), 1_000 + 6 * SECOND)
     trips.record_received("n2", answer(4), 1_700 + 6 * SECOND)
     assert trips.smoothed_rtt_us == {"n2": 700}
-
-
-def test_gossip_gives_samples_too() -> None:
-    trips = RttEstimator()
-    trips.record_received("n3", Ack((), ()), 5)
-    trips.record_sent("n3", Syn(()), 10)
-    trips.record_received("n3", Ack((), ()), 310)
-    assert trips.smoothed_rtt_us == {"n3": 300}

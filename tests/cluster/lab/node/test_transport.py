@@ -9,7 +9,7 @@ from contextlib import suppress
 import pytest
 
 from cluster.core.effects import FromGossip, FromPeer
-from cluster.core.gossip.messages import Digest, Syn
+from cluster.core.gossip.messages import Ack, Digest, Syn
 from cluster.core.raft.messages import AppendEntries, Entry, TimeoutNow
 from cluster.core.types import DATAGRAM_BYTES_MAX, FRAME_BYTES_MAX
 from cluster.faults.plan import FaultPlan, LinkFault
@@ -372,6 +372,16 @@ async def test_misaddressed_or_foreign_datagram_is_counted_as_stray(ports: Ports
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
         stranger.sendto(sealed, ("127.0.0.1", one.port))
         await one.counts("stray")
+
+
+async def test_ack_echoes_the_time_of_its_syn_although_a_later_one_is_on_the_way(ports: Ports) -> None:
+    one, two = [await ports.start(node) for node in ("n1", "n2")]
+    one.transport.send_gossip("n2", Syn(()), 100)
+    await two.hears(FromGossip("n1", Syn(())))
+    two.transport.send_gossip("n1", Ack((), ()), 150)
+    one.transport.send_gossip("n2", Syn(()), 200)
+    await one.hears(FromGossip("n2", Ack((), ())))
+    assert one.transport.echoes_us == {"n2": 100}
 
 
 async def test_gossip_near_the_datagram_limit_arrives(ports: Ports) -> None:

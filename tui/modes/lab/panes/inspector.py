@@ -18,7 +18,6 @@ from cluster.telemetry.queries.quorum import (
     reachable_voters,
     voters_of,
 )
-from cluster.telemetry.queries.zones import list_round_trips_us
 from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.reducers.log_lines import LogLine, display_tag
 from cluster.telemetry.run_story.wording import name_zones
@@ -260,7 +259,7 @@ def _render_fault_rows(view: ClusterView, node: NodeView, width: int) -> list[Ro
 def _render_peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
     """Return the peer table: φ in both directions, time until suspicion, round-trip time and dropped messages."""
     own_beliefs = {belief.node: belief for belief in node.state.peer_statuses} if node.state is not None else {}
-    rtt = list_round_trips_us(view, node.state) if node.state is not None else {}
+    rtt = dict(node.state.rtt) if node.state is not None else {}
     dropped = dict(node.state.dropped) if node.state is not None else {}
     states = display_states(view)
     inspected = node.node

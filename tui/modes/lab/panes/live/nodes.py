@@ -13,7 +13,7 @@ from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.telemetry.queries.memoize import memoize_last, memoize_last_per_node
 from cluster.telemetry.queries.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, current_leader, quorum_statuses
-from cluster.telemetry.queries.zones import count_in_flight, list_round_trips_us
+from cluster.telemetry.queries.zones import count_in_flight
 from cluster.telemetry.reducers.overload import disk_wait_us
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
 from tui.modes.lab.connectivity import (
@@ -281,7 +281,7 @@ def _find_round_trip_us(view: ClusterView, node: NodeView, leader: NodeId) -> Mi
     if node.state is None:
         return None
     if view.zones:
-        return list_round_trips_us(view, node.state).get(leader)
+        return dict(node.state.rtt).get(leader)
     return median_high(rtt_us for _, rtt_us in node.state.rtt) if node.state.rtt else None
 
 
