@@ -86,16 +86,17 @@ class ZoneMeter:
             self._records = {name: _ZoneRecord() for name in self._zones.client_zones}
 
     def predict_latency_us(self, line: HistoryLine) -> Micros:
-        """Return the most that distance adds to this request in a healthy cluster."""
+        """Return the most that distance adds to this request in a healthy cluster, as of the line's time."""
         if not self._zones:
             return 0
-        zone = self._zones.zone_of_client(self._find_client(line.process))
+        zones = self._find_zones(line.at_us)
+        zone = zones.zone_of_client(self._find_client(line.process))
         leader = line.node if _is_served(line) else self._leader
         if not leader:
-            return self._zones.request_allowance_us
-        latency_us = self._zones.predict_write_us(zone, leader, self._voters)
+            return zones.request_allowance_us
+        latency_us = zones.predict_write_us(zone, leader, self._voters)
         if line.f == "read":  # it may first wait for the round of heartbeats that confirms an earlier read
-            latency_us += self._zones.predict_commit_us(leader, self._voters)
+            latency_us += zones.predict_commit_us(leader, self._voters)
         return latency_us
 
     def feed(self, line: HistoryLine) -> None:

@@ -34,3 +34,12 @@ def test_request_belongs_to_the_zone_from_which_it_was_sent(start_ms):
     place_client(meter, "us", 300)
     [us] = meter.measure(300 * MS)
     assert us.run_write_us == 2 * MS
+
+
+def test_latency_of_a_request_that_is_recorded_late_is_predicted_for_its_zone():
+    meter = ZoneMeter(lambda process: process)
+    place_client(meter, "eu", 0)
+    place_client(meter, "us", 100)
+    early = HistoryLine(at_us=90 * MS, process=1, kind="ok", f="write", key="k", value=("v",), node="n1")
+    lines = [early, replace(early, at_us=110 * MS)]
+    assert [meter.predict_latency_us(line) for line in lines] == [40 * MS, 0]
