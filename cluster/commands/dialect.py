@@ -40,6 +40,9 @@ class LabKind(enum.Enum):
     SERVERS = "with a server file (faultline own FILE.toml)"
 
 
+NO_USER_ZONES = "only the built-in cluster has zones; to put your own nodes far apart, use 'latency'"
+
+
 class Dialect(msgspec.Struct, frozen=True):
     """The valid targets and settings of a lab or an incident run.
 

@@ -14,7 +14,7 @@ Invariants:
 
 from typing import cast
 
-from cluster.commands.dialect import LAB, Dialect, LabKind
+from cluster.commands.dialect import LAB, NO_USER_ZONES, Dialect, LabKind
 from cluster.commands.line_reader import DURATION_MAX_US, Line, invalid_quantity
 from cluster.commands.model import Command
 from cluster.commands.normalization import normalize_characters, strip_outer_quotes, strip_quotes, strip_zero_width
@@ -116,6 +116,8 @@ def _describe_unsupported(verb: Verb, lab: LabKind) -> str:
             f"'{verb.name}' acts on single messages, which faultline cannot see between servers; "
             "use partition, reject, latency, throttle or loss"
         )
+    if verb.verb in ("rtt", "clients"):
+        return f"'{verb.name}' needs zones, but {NO_USER_ZONES}"
     advice = "; use 'partition'" if verb.verb in ("reject", "refuse", "blackhole") else ""
     return f"'{verb.name}' is supported only {' or '.join(each.value for each in verb.labs)}{advice}"
 
@@ -159,7 +161,9 @@ def _reject_missing_hyphen(first: Word, rest: list[Word]) -> None:
 def _suggest_verb(verb: str, dialect: Dialect) -> str:
     if verb in INCIDENT_VERBS_BY_NAME:
         return " (available only in an incident run)"
-    if verb == "zones" and not (dialect.is_incident or dialect.has_user_nodes):
+    if verb == "zones" and dialect.has_user_nodes:
+        return f" ({NO_USER_ZONES})"
+    if verb == "zones" and not dialect.is_incident:
         return " (zones are set at the start: use --zones, or a script's line without a time)"
     if verb == "why" and not (dialect.is_incident or dialect.has_user_nodes):
         return (

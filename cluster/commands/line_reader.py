@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable
 
 from cluster.commands.command import BaseCommand
-from cluster.commands.dialect import Dialect
+from cluster.commands.dialect import NO_USER_ZONES, Dialect
 from cluster.commands.quantities import ambiguous_readings, parse_duration, parse_number
 from cluster.commands.targets import CLIENT, ZONE_NAME_PATTERN, Links, Targets, find_zone_name, is_client_or_port
 from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
@@ -95,6 +95,8 @@ def parse_target_list(line: Line, word: Word) -> Targets:
         if not atom.text:
             raise ParseError(column, "expected a node or a role on both sides of the comma")
         found = line.dialect.parse_target(atom.text)
+        if not found and line.dialect.has_user_nodes and find_zone_name(atom.key):
+            raise ParseError(atom.column, f"{atom.text!r} is a zone, but {NO_USER_ZONES}")
         if not found:
             raise invalid_word(atom, line.dialect.target_noun_with_examples, line.dialect.suggestions_for(atom.text))
         if line.dialect.is_servers and is_client_or_port(found[0]) and not line.accepts_endpoints:

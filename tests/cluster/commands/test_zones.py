@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.commands import Roster, complete, display_command, parse
-from cluster.commands.dialect import zoned_dialect
+from cluster.commands.dialect import USER_NODE_LAB, zoned_dialect
 from cluster.commands.places import Places
 from cluster.commands.tuning import parse_assignment, with_tuning
 from cluster.commands.zone_options import format_zones, parse_zones, read_zones
@@ -146,3 +146,9 @@ def test_set_option_takes_every_setting():
 def test_zone_can_be_named_like_the_article_of_an_expectation():
     dialect = zoned_dialect(parse_zones("a=n1,n2 b=n3 rtt=5ms"))
     assert parse("expect a down for 1s", dialect).targets == ("zone:a",)
+
+
+@pytest.mark.parametrize("text", ["rtt us eu 80ms", "clients in eu", "crash zone:eu", "zones three-regions"])
+def test_zone_command_for_users_nodes_names_the_cause(text):
+    with pytest.raises(UsageError, match="only the built-in cluster has zones"):
+        parse(text, USER_NODE_LAB)

@@ -8,6 +8,7 @@ from typing import Any
 import click
 from msgspec.structs import replace
 
+from cluster.commands.dialect import NO_USER_ZONES
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
@@ -110,6 +111,8 @@ class _OwnCommand(own_options.ProgramCommand):
                 raise UsageError(
                     "--watch needs `faultline sim`; in real time, nodes write faultline-state lines"
                 ) from error
+            if error.option_name == "--zones":
+                raise UsageError(f"--zones: {NO_USER_ZONES}") from error
             raise UsageError(f"{error.format_message()} {OWN_OPTIONS_ADVICE}") from error
 
 
