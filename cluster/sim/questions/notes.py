@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import product
 from typing import Final
 
+from cluster.check.availability import OUTAGE_MIN_US
 from cluster.core.types import MS, Micros
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.answer import CLIENTS_ADDED, DIFFERS_FROM_LIVE, Note
@@ -72,6 +73,10 @@ def list_notes(
     yield from _name_failed_checks(pairs, real, shortest.end_us)
     yield from _explain_late_recovery(pairs[shown])
     yield from _describe_conditions(question, pairs, shown, real)
+    if any(seen.slow for seen in pairs[shown]) or real.values.get(m.SLOW) or m.SLOW in m.list_effects(measures):
+        longer = "longer than their distance explains" if question.setup.zones else "or more"
+        text = f"Slow responses: for how long requests took {format_duration(OUTAGE_MIN_US)} {longer}."
+        yield Note("slow_threshold", text, m.SLOW)
 
 
 def _list_nouns(names: Sequence[str]) -> str:

@@ -197,6 +197,7 @@ def test_late_writes_are_slow_and_not_stopped() -> None:
     assert not any(answer.measures[measures.OUTAGE].original)
     assert min(answer.measures[measures.SLOW].original) > 1_500 * MS
     assert answer.sentence == "Without the latency fault, there is still no election, and no response is slow."
+    assert "Slow responses: for how long requests took 100 ms or more." in [note.text for note in answer.notes]
 
 
 @pytest.mark.exhaustive
