@@ -16,6 +16,7 @@ from cluster.commands.quantities import format_exact_duration
 from cluster.commands.roster import Roster
 from cluster.commands.settings import (
     ELECTION_TIMEOUT,
+    SHARED,
     STARTUP_SETTINGS,
     display_setting,
     format_setting,
@@ -69,6 +70,8 @@ class Places(msgspec.Struct, frozen=True):
         if command.setting == ELECTION_TIMEOUT:
             replaced.update(_ELECTION_RANGE)
         kept = [each for each in self.settings if each.node not in command.targets or each.setting not in replaced]
+        if command.value == SHARED:
+            return replace(self, settings=tuple(kept))
         added = [NodeSetting(node, command.setting, command.value) for node in command.targets]
         return replace(self, settings=(*kept, *added))
 
@@ -121,7 +124,8 @@ def _describe_setting(command: model.SetAtNodes, before: Places, shared: Policy)
     for node in command.targets:
         policy = before.policy_of(node, shared)
         old_values.add(format_setting(policy, command.setting))
-        new_value = format_setting(with_setting(policy, command.setting, command.value), command.setting)
+        if command.value != SHARED:
+            new_value = format_setting(with_setting(policy, command.setting, command.value), command.setting)
     nodes = ", ".join(before.zones.abbreviate(command.targets))
     response = f"{display_setting(command.setting)} {new_value} at {nodes}"
     if len(old_values) == 1:

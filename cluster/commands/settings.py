@@ -31,6 +31,7 @@ _DEFAULT_POLICIES: dict[str, RaftPolicy | GossipPolicy | DetectPolicy | ClientPo
 # These settings inject a bug when they are off. The other settings in `INJECTED_BUGS` do so when they are on.
 SAFEGUARDS = ("pre_vote", "check_quorum")
 DETECTOR_NAMES = ("akka", "normal", "cassandra", "timeout")
+SHARED = "shared"  # the value in `set … at` that removes a node's own setting
 ELECTION_TIMEOUT = "election_timeout"  # "1s" means from 1 s to twice that, as in etcd; "1s-3s" gives both ends
 STARTUP_SETTINGS = ("snapshot_every",)  # a running node ignores a change
 # The displayed names that are not simply the field's name without its unit.
@@ -94,13 +95,19 @@ def find_setting(name: str) -> str | None:
     return stored[list_setting_names().index(displayed)]
 
 
-def validate_setting(setting: Word, value: Word) -> tuple[str, str]:
-    """Return a setting's canonical name and value. Raises `UsageError` for an unknown setting or an invalid value."""
+def require_setting(setting: Word, value: Word) -> str:
+    """Return a setting's canonical name. Raises `UsageError` if it is unknown."""
     field = find_setting(setting.text)
     if field is None:
         name = setting.text[:40]  # the list of settings would not fit in a dashboard's message
         hint = f"{did_you_mean(name, list_setting_names())}; to write a key, use 'put {name} {value.text[:40]}'"
         raise ParseError(setting.column, f"unknown setting {name!r}{hint}")
+    return field
+
+
+def validate_setting(setting: Word, value: Word) -> tuple[str, str]:
+    """Return a setting's canonical name and value. Raises `UsageError` for an unknown setting or an invalid value."""
+    field = require_setting(setting, value)
     if field == ELECTION_TIMEOUT:
         ends_us = _parse_election_range(value.text)
         if ends_us is None:

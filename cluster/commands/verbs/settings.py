@@ -8,7 +8,7 @@
 
 from cluster.commands.command import BaseCommand, NodeCommand
 from cluster.commands.line_reader import Line, take_targets
-from cluster.commands.settings import is_client_setting
+from cluster.commands.settings import SHARED, is_client_setting, require_setting
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, require_parameter
 from cluster.commands.tuning import TuningChange, parse_change
 from cluster.commands.verb import DANGER_REVERSIBLE, Verb
@@ -26,7 +26,10 @@ class SetSetting(BaseCommand, frozen=True):
 
 
 class SetAtNodes(NodeCommand, frozen=True):
-    """Gives the targets their own value of a setting, at once. They keep it when they restart."""
+    """Gives the targets their own value of a setting, at once. They keep it when they restart.
+
+    The value `SHARED` removes their own value.
+    """
 
     setting: str
     value: str
@@ -60,7 +63,9 @@ def _parse_tune(line: Line) -> Tune:
 
 def _parse_set(line: Line) -> SetSetting | SetAtNodes:
     name = line.take("a setting")
-    setting, value = line.dialect.check_setting(name, line.take("a value"))
+    word = line.take("a value")
+    is_removal = word.key == SHARED and not line.dialect.is_incident and line.words and line.words[0].key == "at"
+    setting, value = (require_setting(name, word), SHARED) if is_removal else line.dialect.check_setting(name, word)
     if line.dialect.is_incident or not line.words or line.words[0].key != "at":
         return line.end_with(SetSetting(setting, value))
     if is_client_setting(setting):

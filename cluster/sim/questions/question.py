@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from cluster.commands import display_command, model
 from cluster.commands.places import PlacesCommand
 from cluster.commands.script import parse_script
-from cluster.commands.settings import SAFEGUARDS, display_setting, format_setting, with_setting
+from cluster.commands.settings import SAFEGUARDS, SHARED, display_setting, format_setting, with_setting
 from cluster.commands.targets import find_zone_name
 from cluster.commands.tuning import with_tuning
 from cluster.core.errors import UsageError
@@ -293,7 +293,7 @@ def _apply_setting(policy: Policy, change: Change) -> Policy:
         case LabCommand(
             model.SetSetting(setting=setting, value=value) | model.SetAtNodes(setting=setting, value=value)
         ):
-            return with_setting(policy, setting, value)
+            return policy if value == SHARED else with_setting(policy, setting, value)
     return policy
 
 

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from cluster.commands import model
 from cluster.commands.quantities import format_exact_duration
 from cluster.commands.roster import Roster
-from cluster.commands.settings import display_setting, with_setting
+from cluster.commands.settings import SHARED, display_setting, with_setting
 from cluster.commands.tuning import Tuning, with_tuning
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
@@ -66,17 +66,24 @@ def _check_preconditions(world: World, command: model.Command, roster: Roster) -
             raise UsageError(", ".join(f"{name} is already {value}" for name, value in changes))
         case model.SetSetting(setting=name, value=value) if with_setting(world.policy, name, value) == world.policy:
             raise UsageError(f"{display_setting(name)} is already {value}")
-        case model.SetAtNodes(setting=name, value=value):
-            nodes = command.resolved(roster).targets
-            policies = [world.places.policy_of(node, world.policy) for node in nodes]
-            if all(with_setting(policy, name, value) == policy for policy in policies):
-                where = join_words(world.zones.abbreviate(nodes))
-                raise UsageError(f"{display_setting(name)} is already {value} at {where}")
+        case model.SetAtNodes():
+            _check_own_setting(world, command.resolved(roster))
         case model.SetRoundTrip(round_trip=trip) if world.zones.with_round_trip(trip) == world.zones:
             duration = format_exact_duration(trip.duration_us)
             raise UsageError(f"the round trip between {trip.first} and {trip.second} is already {duration}")
         case model.PlaceClients(zones=names) if names == world.zones.clients_in:
             raise UsageError(f"the clients are already in {join_words(world.zones.client_zones)}")
+
+
+def _check_own_setting(world: World, resolved: model.SetAtNodes) -> None:
+    if resolved.value == SHARED:
+        is_in_force = world.places.with_command(resolved) == world.places
+    else:
+        policies = [world.places.policy_of(node, world.policy) for node in resolved.targets]
+        is_in_force = all(with_setting(policy, resolved.setting, resolved.value) == policy for policy in policies)
+    if is_in_force:
+        where = join_words(world.zones.abbreviate(resolved.targets))
+        raise UsageError(f"{display_setting(resolved.setting)} is already {resolved.value} at {where}")
 
 
 def _describe_later_effect(world: World, resolved: model.Command) -> str:

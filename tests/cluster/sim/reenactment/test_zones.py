@@ -50,7 +50,7 @@ def test_script_has_the_zones_and_the_values_after_undo():
     assert [line.split(" ", 2)[2] for line in lines] == [
         *("rtt us eu 90ms", "rtt us eu 200ms", "rtt us eu 90ms", "clients in eu", "clients in us,eu,ap"),
         *("set election-timeout 2s at n3", "set election-timeout 3s at n2,n3"),
-        *("set election-timeout 1s at n2", "set election-timeout 2s at n3"),
+        *("set election-timeout shared at n2", "set election-timeout 2s at n3"),
         "pause n2 for 1s",
     ]
 
@@ -71,8 +71,8 @@ def test_leaders_and_places_are_those_of_the_live_run(idle_us):
     assert setup.reenactment.is_faithful
     assert len(list_leaders(live)) == 2
     assert list_leaders(simulated) == list_leaders(live)
-    assert find_last_places(simulated).zones == find_last_places(live).zones
-    assert find_last_places(simulated).settings_of("n3") == find_last_places(live).settings_of("n3") != ()
+    assert find_last_places(simulated) == find_last_places(live)
+    assert [each.node for each in find_last_places(live).settings] == ["n3"]
 
 
 @pytest.mark.exhaustive
