@@ -22,7 +22,7 @@ from cluster.sim.environment import SimEnvironment, mentions_clock_fault, sample
 from cluster.sim.rng import SeededRng
 from cluster.sim.scripting.overrides import RunLater, parse_override
 from cluster.sim.setup import Setup, StagedSetup, runs_gossip_checks, sets_gossip
-from cluster.telemetry.profiles import PROFILES
+from cluster.telemetry.profiles import PROFILES, slow_down_for_large_lab
 
 # A run that does not depend on gossip saves steps by gossiping rarely, with a failure detector that is scaled to match.
 _SLOW_GOSSIP_INTERVAL_US: Micros = SECOND
@@ -41,6 +41,8 @@ def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
     if setup.reenactment is not None:
         return setup.reenactment.start.policy
     profile = PROFILES[setup.zones.default_profile]
+    if setup.zones:  # as in a live lab; at the full rate, distance and many hops would cause false suspicions
+        profile = slow_down_for_large_lab(profile, setup.nodes)
     raft = msgspec.structs.replace(
         profile.raft, snapshot_every=environment.snapshot_every, snapshot_trailing=environment.snapshot_trailing
     )

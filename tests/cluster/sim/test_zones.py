@@ -185,3 +185,17 @@ def test_bug_is_caught_in_three_regions_and_its_repro_replays():
 def test_moving_the_clients_is_not_slow():
     report = measure_service("clients in ap\nat 0 transfer eu\nat 8 clients in eu", since_s=5, until_s=12)
     assert (report.outage_count, report.slow_us) == (0, 0)
+
+
+def test_shared_removes_a_nodes_own_setting():
+    script = ["at 0.1 set election-timeout 3s at eu", *["at 0.2 set election-timeout shared at n3"] * 2]
+    assert [detail for _, detail in run_lines("\n".join(script))[1:]] == [
+        "election-timeout shared at n3 (was 3s)",
+        "election-timeout shared at n3 (was 1s)",
+    ]
+
+
+def test_large_cluster_with_zones_gossips_as_slowly_as_a_live_one():
+    """At the full rate, some nodes would suspect others before they had learned the gaps between heartbeats."""
+    setup = build_setup("at 1 expect n1 not suspected for 1s", nodes=50)
+    assert SteppedRun(setup).world.policy.gossip.interval_us == 250 * MS
