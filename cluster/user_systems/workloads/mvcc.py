@@ -30,11 +30,14 @@ class Mvcc(Watch):
     def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
         self._features = set(_FEATURES)
+        # A compaction removes the history of all keys, and a server that faultline did not start has its user's data.
+        if options.servers and any(server.is_attached for server in options.servers.servers):
+            self._features.discard("compact")
         self._leases = deque[int](maxlen=_LEASES_IN_USE)  # they stay after their end, to show that they are gone
         self._last_lease = 0
 
     def choose_features(self) -> None:
-        self._features = {name for name, share in _FEATURES.items() if self._rng.random() < share}
+        self._features &= {name for name, share in _FEATURES.items() if self._rng.random() < share}
         if "delete" not in self._features:
             self._delete_ratio = 0
 
