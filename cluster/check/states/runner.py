@@ -43,19 +43,29 @@ _CERTAIN_FAILURE: Final = re.compile(r"^panic: .*|^WARNING: DATA RACE")
 _OTHER_RUNNER_FAILURE: Final = re.compile(
     rf"{_PREFIX}(?:=+ )?("
     r"FAILED \((?:failures|errors)=\d.*"  # unittest
-    r"|FAILED \S+\.py::.*|[1-9]\d* failed(?:, \d+ \w+)* in \d+\.\d+s"  # pytest
+    r"|FAILED \S+\.py::.*|(?:\d+ \w+, )*[1-9]\d* (?:failed|errors?)(?:, \d+ \w+)* in \d+\.\d+s"  # pytest
+    r"|Tests run: \d+, +Failures: (?:[1-9]|0, Errors: [1-9]).*|BUILD FAILURE$"  # Maven, JUnit 4
+    r"|\S+ > .+ FAILED$|BUILD FAILED(?: in \d.*)?$"  # Gradle, Ant
+    r"|\[ +[1-9]\d* (?:tests|containers) failed +\]"  # JUnit's console launcher
+    r"|[#ℹ] (?:fail|cancelled) +[1-9]\d*$|not ok \d+(?!.*# (?i:todo|skip)).*"  # node --test, TAP
+    r"| *(?:Tests|Test Suites|Test Files):? +[1-9]\d* failed.*| +[1-9]\d* failing$"  # Jest, Vitest, Mocha
+    r"|\[  FAILED  \] .+|\d+% tests passed, [1-9]\d* tests? failed.*"  # GoogleTest, CTest
+    r"|Failed! +- Failed: +[1-9].*|\d+ (?:examples?|tests?), [1-9]\d* failures?.*"  # dotnet, RSpec, ExUnit
     r"|test \S+ \.\.\. FAILED|test result: FAILED\. \d+ passed; \d+ failed|error: test failed(?=, to rerun))"  # Cargo
 )
 _OTHER_RUNNER_PASS: Final = re.compile(
     rf"{_PREFIX}(?:"
     r"Ran [1-9]\d* tests? in \d+\.\d+s$"  # unittest, whose next line is OK or FAILED
     r"|(?:=+ )?[1-9]\d* passed(?:, \d+ (?!errors?\b)\w+(?: passed)?)* in \d+\.\d+s"  # pytest
+    r"|Tests run: [1-9]\d*, Failures: 0, Errors: 0|OK \([1-9]\d* tests?\)|BUILD SUCCESS(?:FUL)?\b"  # Java
+    r"|\[ +[1-9]\d* tests successful +\]|[#ℹ] pass +[1-9]| *Tests:? .*\b[1-9]\d* passed| +[1-9]\d* passing\b"
+    r"|\[  PASSED  \] [1-9]|100% tests passed|Passed! +- Failed: +0|[1-9]\d* (?:examples?|tests?), 0 failures"
     r"|test result: ok\. [1-9]\d* passed)"  # Cargo, which prints `0 passed` for a target without tests
 )
 _OTHER_RUNNER_START: Final = re.compile(
-    rf"{_PREFIX}(?:=+ test session starts =+|running [1-9]\d* tests?)$"
-)  # pytest, Cargo
-_OTHER_RUNNER_END: Final = re.compile(rf"{_PREFIX}(?:=+ .* in \d+\.\d+s|test result: )")
+    rf"{_PREFIX}(?:=+ test session starts =+|running [1-9]\d* tests?| *T E S T S)$"
+)  # pytest, Cargo, Maven
+_OTHER_RUNNER_END: Final = re.compile(rf"{_PREFIX}(?:=+ .* in \d+\.\d+s|test result: |BUILD (?:SUCC|FAIL))")
 # A test can also print these about another process, so a later pass overrules them.
 _CRASH: Final = re.compile(rf"{_PREFIX}((?:panic|fatal error): .+|(?:\^C)?signal: [a-z ()]+$)")
 _HANG: Final = re.compile(r"panic: test timed out|(?:\^C)?signal: (?:interrupt|killed|terminated)")
@@ -117,6 +127,7 @@ class RunnerOutput:
         boundary_count, root_count, process_count: How many starts and ends of cases, starts of top-level tests, and
             ends of processes there have been.
         failed_count: The number of failed cases, without those that only have a failed subtest.
+        has_result: Whether any test or run of tests has reported its result.
         first_unfinished: The first test whose output stops without a result.
         other_start_us: When another runner began the tests that it has not summarized yet.
     """
@@ -127,6 +138,7 @@ class RunnerOutput:
         self.root_count = 0
         self.process_count = 0
         self.failed_count = 0
+        self.has_result = False
         self.first_unfinished: Case | None = None
         self.other_start_us: Micros | None = None
         self._failed: list[Case] = []
@@ -161,6 +173,7 @@ class RunnerOutput:
         elif result := _RESULT.search(line):
             self._read_result(result[1], result[2], result[3], at_us)
         elif _COURSE_RESULT in line:
+            self.has_result = True
             self.boundary_count += 1
             self.current.has_ended |= len(self.list_running()) <= 1  # the line does not name its test
         elif summary := _SUMMARY.search(line):
@@ -245,6 +258,7 @@ class RunnerOutput:
         self.boundary_count += 1
         self._last_words = None
         self._last_line = ""
+        self.has_result = True
         case.has_result = True
         case.duration_s = float(seconds or 0)
         if result == "FAIL" and seconds:  # Go always prints the duration
@@ -269,6 +283,7 @@ class RunnerOutput:
         self._has_process_failed = False
         self._last_words = None
         self._last_line = ""
+        self.has_result = True
         self.process_count += 1
 
     def _follow_other_runner(self, line: str, at_us: Micros) -> None:
@@ -297,6 +312,7 @@ class RunnerOutput:
             self._last_words = self._last_words or self._read_last_line()
             return
         elif _PASS.match(line) or (not self._running and _OTHER_RUNNER_PASS.match(line)):
+            self.has_result = True
             self._last_words = None
         self._last_line = line
 

@@ -76,6 +76,7 @@ class LogReport:
     test_count: int = 0
     violated_count: int = 0
     failed_count: int = 0
+    has_test_result: bool = False
     first_failure: Case | None = None
     checks: Tally = field(default_factory=Tally)
     warnings: dict[str, str] = field(default_factory=dict)
@@ -195,7 +196,8 @@ class LogReport:
         if not self.checks.counts[ElectionSafety.name]:
             yield Finding(FindingKind.UNTESTED, "no state line named a leader and its term")
         caveat = " (with warnings; --strict makes them failures)" if has_oddities else ""
-        yield Finding(FindingKind.REMARK, f"no invariant was violated{caveat}")
+        scope = "" if self.has_test_result else "; no test result was found in the log"
+        yield Finding(FindingKind.REMARK, f"no invariant was violated{caveat}{scope}")
 
     def _describe_violations(self) -> str:
         if self.test_count == 1:
@@ -243,6 +245,7 @@ def check_log(name: str, lines: Iterable[str], selector: str = "") -> LogReport:
     for test in journals.values():
         report.add_test(test)
     for runner in reader.runners:
+        report.has_test_result |= runner.has_result
         report.failed_count += runner.failed_count
         report.first_failure = report.first_failure or runner.first_failure
         for failed in runner.list_failures():

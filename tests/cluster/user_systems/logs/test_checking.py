@@ -171,6 +171,24 @@ def test_failure_is_counted_once_with_its_message(prefix, ending, message):
         "error: test failed, to rerun pass `--lib`",
         "=== 1 failed, 2 passed in 0.12s ===",
         "test result: FAILED. 0 passed; 1 failed; 0 ignored",
+        "==== 1 passed, 1 error in 0.50s ====",
+        "[ERROR] Tests run: 1, Failures: 1, Errors: 0, Skipped: 0",
+        "[ERROR] Tests run: 2, Failures: 0, Errors: 1, Skipped: 0, Time elapsed: 0.1 s <<< FAILURE! -- in RaftTest",
+        "[INFO] BUILD FAILURE",
+        "Tests run: 2,  Failures: 1",
+        "RaftTest > electsOneLeader() FAILED",
+        "BUILD FAILED in 2s",
+        "[         1 tests failed          ]",
+        "ℹ fail 1",
+        "# cancelled 1",
+        "not ok 2 - elects",
+        "Tests:       1 failed, 2 passed, 3 total",
+        "      Tests  1 failed | 2 passed (3)",
+        "  1 failing",
+        "[  FAILED  ] Raft.Elects (3 ms)",
+        "50% tests passed, 1 tests failed out of 2",
+        "Failed!  - Failed:     1, Passed:     2, Skipped:     0, Total:     3",
+        "3 examples, 1 failure",
     ],
 )
 def test_failed_run_of_another_runner_does_not_pass(summary):
@@ -180,11 +198,32 @@ def test_failed_run_of_another_runner_does_not_pass(summary):
 
 
 @pytest.mark.parametrize(
+    "summary",
+    [
+        ["--- PASS: T (1.00s)"],
+        ["==== 1 passed, 1 xfailed in 0.50s ===="],
+        ["[INFO] Tests run: 2, Failures: 0, Errors: 0, Skipped: 1"],
+        ["BUILD SUCCESSFUL in 2s"],
+        ["[         2 tests successful      ]", "[         0 tests failed          ]"],
+        ["not ok 12 - later # TODO", "# pass 1", "# fail 0", "ℹ cancelled 0"],
+        ["Tests:       1 skipped, 2 passed, 3 total"],
+        ["  2 passing (8ms)"],
+        ["100% tests passed, 0 tests failed out of 2"],
+        ["3 examples, 0 failures"],
+    ],
+)
+def test_pass_says_whether_it_covers_a_test_result(summary):
+    assert read(election(), *summary).decide(is_strict=False) == (PASS, "no invariant was violated")
+    assert read(election()).decide(is_strict=False)[1].endswith("no test result was found in the log")
+
+
+@pytest.mark.parametrize(
     ("start", "end"),
     [
         ("=== RUN   T", "--- PASS: T (1.00s)"),
         ("=== RUN   T", "ok  \traft\t1.2s"),
         ("====== test session starts ======", "====== 1 passed, 1 skipped in 0.12s ======"),
+        ("[INFO]  T E S T S", "[INFO] BUILD SUCCESS"),
         ("running 2 tests", "test result: ok. 2 passed; 0 failed; 0 ignored"),
     ],
 )
