@@ -2,7 +2,8 @@
 
 A token is masked wherever it occurs, as a password is. But its name is only a hint, and many such names belong to a
 setting, as in `idempotency_key = "true"` or `QUEUE_KEY = "jobs:pending"`. Masking those values would garble every
-request and log line that has them, so a value that reads like a setting is no token.
+request and log line that has them, so a value that reads like a setting is no token. But under a name that can only
+mean a credential, such as `API_TOKEN`, a word like `sunshine` is a weak secret, unless it is a switch like `disabled`.
 
 A value from the user's environment needs no such name. It is a secret unless `is_setting` accepts it.
 """
@@ -13,6 +14,7 @@ from itertools import pairwise
 
 from cluster.server_file.passwords import (
     PART_CHARS_MIN,
+    is_ordinary,
     is_secret_variable,
     list_spellings,
     list_url_passwords,
@@ -35,6 +37,9 @@ _CAPITALIZED_NAME = re.compile(r"(?:[A-Z][a-z]{2,14}){1,3}|[A-Z]{1,8}(?:_[A-Z]{1
 _NAME_PARTS_MAX = 3  # as in `order_line_items`; a passphrase or a card number has four
 _TELLING_CHARS_MIN = 8  # a shorter part of a secret, such as `4f2a`, can also be an ID
 _CREDENTIAL_KEY = re.compile(r"(?i)api|secret|access|private|sign|crypt|master|licen[cs]e|auth|app")
+# These tokens identify or order something, as `fencing_token` and etcd's `--initial-cluster-token` do.
+_PLAIN_TOKEN = re.compile(r"(?:fenc(?:e|ing)|lock|lease|idempotency|page|resume|initial(?:_cluster)?|max|min)_?token$")
+_SWITCH = re.compile(r"(?i)true|false|none|null|unset|(?:en|dis)abled?|required?|optional|auto|default|random|simple")
 # Only an option's value can have spaces. `API_TOKEN=x ./start` is a shell's script.
 _ASSIGNMENT = re.compile(r"(?P<name>(?P<dash>-)?[\w.-]+)=(?P<value>(?(dash).*|\S*))")
 _OPTION = re.compile(r"--?(?!no-)[A-Za-z][\w.-]*")  # `psql --no-password shop_test` has no value
@@ -46,15 +51,20 @@ def find_tokens(named_values: Iterable[NamedValue]) -> Iterator[str]:
     for name, value in named_values:
         if _is_token(name.replace("-", "_"), value):
             yield value
-        yield from (password for password in list_url_passwords(value) if _is_token("password", password))
+        for password in list_url_passwords(value):
+            is_in_rest_of_url = is_ordinary(password) and value.count(password) > 1  # as in postgres://shop:postgres@
+            if _is_token("password", password) and not is_in_rest_of_url:
+                yield password
 
 
 def _is_token(name: str, value: str) -> bool:
     name = re.sub("password$", "passwd", name.lower())
-    if not is_secret_variable(name, value) or _WORD_OR_NUMBER.fullmatch(value) or _FILE.fullmatch(value):
+    if not is_secret_variable(name, value) or _SWITCH.fullmatch(value) or _FILE.fullmatch(value):
         return False
     is_plain_key = name.endswith("key") and not _CREDENTIAL_KEY.search(name)
     is_method = name.endswith("auth") and not re.search("[: ]", value)  # `scram-sha-256`, unlike `user:password`
+    if _WORD_OR_NUMBER.fullmatch(value):
+        return not (is_plain_key or is_method or _PLAIN_TOKEN.search(name))
     return not ((is_plain_key or is_method) and _WORDS.fullmatch(value))
 
 

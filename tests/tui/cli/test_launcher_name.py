@@ -54,6 +54,10 @@ def test_page_names_the_start_script_but_no_directory_of_the_user(
     assert format_command(["own", "sh", "-c", "faultline sim"], ()) == f"{shown} own sh -c 'faultline sim'"
 
 
+def test_page_masks_a_token_that_is_an_ordinary_word() -> None:
+    assert format_command(["sim", "n.py", "--api-token", "sunshine"], ["sunshine"]).endswith("n.py --api-token '***'")
+
+
 def test_page_names_no_directory_of_a_repro_outside_the_working_directory(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

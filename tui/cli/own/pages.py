@@ -19,7 +19,7 @@ from cluster.server_file.log_secrets import mask_output
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import list_spellings, mask_credentials, mask_sentence, mask_source_code
 from cluster.server_file.placeholders import expand_constants
-from cluster.server_file.tokens import find_tokens, name_strings
+from cluster.server_file.tokens import find_tokens, mask_arguments, name_strings
 from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX
 from cluster.telemetry.events import Event
 from cluster.telemetry.specs import LabSpec
@@ -58,6 +58,7 @@ def warn_on_error(subject: str) -> Iterator[None]:
 
 def format_command(words: Sequence[str], secrets: Sequence[str]) -> str:
     # A parameter's value can be an ordinary password, but the file postgres.toml only shares its name with one.
+    words = mask_arguments(words)
     masked = (mask_credentials(mask_sentence(word, secrets), secrets if "=" in word else ()) for word in words)
     verb, *arguments = masked
     return f"{with_public_launcher_name(f'faultline {verb}')} {shlex.join(arguments)}"
