@@ -1,6 +1,6 @@
 """Evaluates the `expect` commands of a script, which assert a condition on the cluster during a time *window*.
 
-An expectation is either *met* or *missed*. There are two forms:
+An expectation is *met* or *missed*. There are two forms:
 - `expect leader within 2s` is met as soon as there is a leader, and missed if the 2 s pass without one.
 - `expect leader for 2s` is missed as soon as there is no leader, and met if the 2 s pass with one.
 
@@ -8,8 +8,8 @@ Most conditions concern the state of the nodes, such as `leader`, `down` or `sus
 the times at which client writes are acknowledged.
 
 A server that claims to lead without a majority may be a working primary, or a Raft leader that cannot commit. If its
-file does not say which, the workload's writes decide. Until they do, the leader is *in doubt*, which misses neither
-`leader` nor `no leader`.
+file does not say which, the workload's writes decide. Until they do, the leader is *in doubt*. An expectation
+whose result depends on that doubt is *undecided*.
 """
 
 from typing import NamedTuple
@@ -55,7 +55,7 @@ class ExpectationCheck:
         self.last_write_us: Micros | None = None
         self._first_write_us: Micros | None = None
         self._past_stall = ""  # describes the first long gap that a later write ended
-        self._doubt = ""  # describes a leader in doubt, which meets `no leader` unless it acknowledges a write
+        self._doubts: dict[NodeId, str] = {}  # describes each leader in doubt that no write has settled
         self._result: CommandResult | None = None
         self.violation_detail = ViolationDetail()  # the nodes that a miss is about
         try:
@@ -110,6 +110,8 @@ class ExpectationCheck:
         """Return the result at the deadline."""
         if result := self.evaluate(view, self.deadline_us):
             return result
+        if self._doubts:
+            return CommandResult(CommandOutcome.UNDECIDED, next(iter(self._doubts.values())))
         outcome = CommandOutcome.MISSED if self.expect.within_us else CommandOutcome.MET
         return CommandResult(outcome, self.describe_state(view, self.deadline_us))
 
@@ -123,16 +125,13 @@ class ExpectationCheck:
 
     def _find_state_evidence(self, view: ClusterView, now_us: Micros) -> str:
         """Describe the state of the nodes if it decides the expectation, or return ""."""
-        server = _find_minority_leader(view) if self.expect.condition == "leader" else None
-        if server is None and self._doubt:
-            return self._doubt
-        self._doubt = ""
-        if server and self.expect.within_us and now_us < self.deadline_us and _rests_on_doubt(self.expect, view):
-            if server.needs_majority != self.expect.is_negated:
-                return ""  # against the guess, the doubt must last: an isolated leader must not pass for its successor
-            if self.expect.is_negated and now_us - _find_traffic(view, server).written_us < WRITES_STOPPED_US:
-                self._doubt = self.describe_state(view, now_us)
+        if self.expect.condition == "leader":
+            server = _find_minority_leader(view)
+            if server and _rests_on_doubt(self.expect, view):
+                self._doubts.setdefault(server.node, self.describe_state(view, now_us))
                 return ""
+            if server and _judge_by_writes(view, server) is not None:
+                self._doubts.pop(server.node, None)
         # A `within` expectation is decided when the condition holds, and a `for` expectation when it does not.
         is_decisive = _state_holds(self.expect, view) == bool(self.expect.within_us)
         return self.describe_state(view, now_us) if is_decisive else ""
@@ -196,8 +195,8 @@ def _rests_on_doubt(expect: Expect, view: ClusterView) -> bool:
 def _can_lead(view: ClusterView, claimant: NodeId | None, expect: Expect) -> bool:
     """Return whether the claimant is healthy and, if it needs one, reaches a majority of healthy voters.
 
-    A node is healthy if its process is up and no fault makes its disk hang or fail. A doubt is resolved in favor of
-    `expect`.
+    A node is healthy if its process is up and no fault makes its disk hang or fail. A leader in doubt does not
+    contradict `expect`.
     """
     if claimant is None or not _is_healthy(view, claimant):
         return False
@@ -316,8 +315,8 @@ def _describe_nodes(expect: Expect, view: ClusterView) -> str:
     if expect.condition == "leader":
         if _rests_on_doubt(expect, view):
             return (
-                f"{_find_claimants(view)['']} claims leadership without a majority (note: no acknowledged write shows "
-                "whether it leads, so either is accepted; set role.majority)"
+                f"{_find_claimants(view)['']} claims leadership without a majority, and no write shows whether it "
+                "leads; set role.majority = true if this system needs a majority, or else false"
             )
         leaders = (_describe_leader(view, shard, claimant, expect) for shard, claimant in _find_claimants(view).items())
         return ", ".join(leaders) + _suggest_majority_setting(expect, view)

@@ -3,7 +3,7 @@
 A line may be executed many times: the script command `every` repeats a command, and `faultline sim` runs the script
 once per seed. Each execution has a *result*, which includes its *outcome*, such as done or rejected. The line's overall
 outcome is the first of these that applies:
-1. Missed, if the line is an `expect` whose condition was not met in some execution.
+1. Missed, if the line is an `expect` whose condition was not met in some execution, or else undecided if one was.
 2. Successful, if any execution succeeded. Other executions may have been rejected because of their timing, for example
    `crash leader` at a moment without a leader.
 3. The unsuccessful outcome that comes first in `_OUTCOME_PRECEDENCE`.
@@ -28,6 +28,7 @@ NOT_RUN = CommandResult(CommandOutcome.NOT_RUN, "the run ended before this line 
 UNFINISHED_OUTCOMES = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
 _OUTCOME_PRECEDENCE = (
     CommandOutcome.MISSED,
+    CommandOutcome.UNDECIDED,
     CommandOutcome.MET,
     CommandOutcome.DONE,
     CommandOutcome.NEEDLESS,

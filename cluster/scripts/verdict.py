@@ -35,6 +35,8 @@ def _describe_idle(result: LineResult) -> str:
 def _name_failure(result: LineResult) -> str:
     if result.overall.outcome is CommandOutcome.FAILED:
         return f"{display_command(executed_command(result.line.command).verb)} failed"
+    if result.overall.outcome is CommandOutcome.UNDECIDED:
+        return "undecided"
     return "not executed" if result.overall.outcome in _NOT_ATTEMPTED else "unfinished"
 
 

@@ -19,6 +19,7 @@ class CommandOutcome(StrEnum):
     FAILED = "failed"  # attempted, but not confirmed before its timeout
     MET = "met"  # the condition of an `expect` command held
     MISSED = "missed"  # the condition of an `expect` command did not hold
+    UNDECIDED = "undecided"  # the observations do not show whether the condition of an `expect` command held
     CANCELLED = "cancelled"  # a repeated `expect` was still undecided when its `every` schedule was cancelled
     NO_RESPONSE = "no_response"  # the run ended first
     NOT_RUN = "not_run"  # the run ended before the script line was due

@@ -5,11 +5,16 @@ from msgspec.structs import replace
 
 from cluster.commands import parse
 from cluster.commands.roster import resolve
+from cluster.commands.script import parse_script_lines
 from cluster.scripts.expectation import ExpectationCheck
+from cluster.scripts.results import LineResult
+from cluster.scripts.verdict import add_script_findings
+from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.event_types.servers import ServerInfo
 from cluster.telemetry.event_types.traffic import NodeTraffic, TrafficCounted
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.queries.roster import build_roster
+from cluster.telemetry.verdict import decide
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import opened, process
 
@@ -86,19 +91,40 @@ def test_miss_names_the_majority_setting_only_if_that_decided_it(statement, stat
 
 @pytest.mark.parametrize("guess", [False, True])
 @pytest.mark.parametrize("statement", ["leader within", "no leader within", "n1 leader for", "no leader for"])
-def test_leader_in_doubt_meets_either_expectation_with_a_note(statement, guess):
+def test_leader_in_doubt_leaves_either_expectation_undecided(statement, guess):
     view = build_view("leader gone gone", guess, is_guessed=True)
     result = ExpectationCheck(parse(f"expect {statement} 1s"), build_roster(view), 3).conclude(view)
-    assert (result.outcome, "set role.majority" in result.detail) == ("met", True)
+    assert (result.outcome, "set role.majority" in result.detail) == ("undecided", True)
     assert not holds("n2 leader", view)
 
 
 @pytest.mark.parametrize(
     ("statement", "later", "outcome"),
-    [("leader", "follower gone gone", "missed"), ("no leader", "leader follower follower", "met")],
+    [
+        ("leader within", "follower gone gone", "undecided"),
+        ("no leader within", "leader follower follower", "undecided"),
+        ("leader for", "leader follower follower", "undecided"),
+        ("leader within", "leader follower follower", "met"),
+        ("no leader within", "follower gone gone", "met"),
+        ("leader for", "follower gone gone", "missed"),
+        ("leader for", "written", "met"),
+        ("no leader within", "written", "missed"),
+    ],
 )
-def test_brief_doubt_is_resolved_by_the_guess(statement, later, outcome):
+def test_doubt_matters_unless_a_later_observation_decides(statement, later, outcome):
     view = build_view("leader gone gone", True, is_guessed=True)
-    check = ExpectationCheck(parse(f"expect {statement} within 1s"), build_roster(view), 3)
-    check.evaluate(view, 4)
-    assert check.conclude(build_view(later, True, is_guessed=True)).outcome == outcome
+    check = ExpectationCheck(parse(f"expect {statement} 1s"), build_roster(view), 3)
+    assert check.evaluate(view, 4) is None
+    if later == "written":
+        view = fold_all(view, [TrafficCounted(500_000, (NodeTraffic("n1", role="leader", written_us=400_000),))])
+    else:
+        view = build_view(later, True, is_guessed=True)
+    assert check.conclude(view).outcome == outcome
+
+
+def test_one_undecided_repetition_makes_the_run_unknown():
+    result = LineResult(parse_script_lines("at 1 expect leader within 1s")[0])
+    result.add(CommandResult(CommandOutcome.MET))
+    result.add(CommandResult(CommandOutcome.UNDECIDED, "set role.majority"))
+    verdict = decide(add_script_findings([], [result]))
+    assert (verdict.code, verdict.reason.partition(":")[0]) == (3, "undecided")

@@ -25,6 +25,7 @@ SETTLED_US: Micros = 300 * MS  # a state has settled once it has lasted this lon
 MAX_DELAY_US: Micros = 2 * SECOND  # the status is announced after this delay even if the state has not settled
 OUTCOME_LABELS: dict[str, str] = {
     CommandOutcome.MISSED: "Missed",
+    CommandOutcome.UNDECIDED: "Undecided",
     CommandOutcome.FAILED: "Failed",
     CommandOutcome.NEEDLESS: "No effect",
 }
