@@ -9,7 +9,8 @@
 | `write_atomically` | a file in one of faultline's own directories | replaces it |
 
 An output's kind is that of the mark in its content (see `output_marks`). A page therefore replaces neither the user's
-`index.html` nor a recording. An empty file, a pipe and a device take any output. A symbolic link stands for its target.
+`index.html`, nor a recording, nor a page that the user has edited. An empty file, a pipe and a device take any output.
+A symbolic link stands for its target.
 
 Invariants:
 - A failed write keeps the previous content, leaves no partial file, and raises an `OSError` that names the requested
@@ -31,7 +32,14 @@ lazy import tempfile
 from cluster.core.errors import UsageError
 from cluster.runtime.platform.files import link_unnamed_file, open_unnamed_file
 from cluster.text.escaping import quote_path
-lazy from cluster.text.output_marks import HEAD_BYTES, OutputKind, identify_output
+lazy from cluster.text.output_marks import (
+    HEAD_BYTES,
+    OutputKind,
+    has_intact_seal,
+    identify_output,
+    needs_seal,
+    seal_output,
+)
 
 PRIVATE_MODE: Final = 0o600  # for whatever holds logs or requests
 SHARED_MODE: Final = 0o666  # less the umask; for what is meant to be shared or edited
@@ -56,14 +64,14 @@ def write_output(path: Path | str, data: bytes, mode: int = PRIVATE_MODE) -> Non
     kind = _identify_own(data)
     if not is_replaceable(path, kind):
         raise UsageError(_describe_foreign(path, kind))
-    write_atomically(path, data, mode)
+    write_atomically(path, seal_output(data), mode)
 
 
 def save_output(path: Path, data: bytes, mode: int = PRIVATE_MODE) -> Path:
     """Write an output to the first of `list_numbered_paths` that holds no foreign file, and return that path."""
     kind = _identify_own(data)
     chosen = next(each for each in list_numbered_paths(path) if is_replaceable(each, kind))
-    write_atomically(chosen, data, mode)
+    write_atomically(chosen, seal_output(data), mode)
     return chosen
 
 
@@ -94,11 +102,17 @@ def is_replaceable(path: Path, kind: OutputKind) -> bool:
     if _is_stream(path):
         return True
     try:
-        with path.open("rb") as file:
-            head = file.read(HEAD_BYTES)
+        head = _read_head(path)
+        if not head:
+            return True
+        return identify_output(head) is kind and (not needs_seal(head) or has_intact_seal(path.read_bytes()))
     except OSError:
         return False
-    return not head or identify_output(head) is kind
+
+
+def _read_head(path: Path) -> bytes:
+    with path.open("rb") as file:
+        return file.read(HEAD_BYTES)
 
 
 def _identify_own(data: bytes) -> OutputKind:
@@ -113,6 +127,9 @@ def _describe_foreign(path: Path, kind: OutputKind) -> str:
         return f"{name} is a directory; choose another name"
     if not os.access(path, os.W_OK):
         return f"{name} is read-only; choose another name"
+    with suppress(OSError):
+        if identify_output(_read_head(path)) is kind:
+            return f"{name} has been edited, or is from an earlier release; remove it, or choose another name"
     return f"{name} is not faultline's {kind.value}; remove it, or choose another name"
 
 

@@ -2,11 +2,15 @@
 
 A file without the mark of its kind is *foreign*. A mark is anchored at the start, so a document that quotes one is
 foreign too. A suffix or the word "faultline" proves nothing.
+
+People edit pages and diagrams, so these also end with a *seal*: a comment with a checksum of everything before it. A
+file whose seal is broken or missing is foreign.
 """
 
+import hashlib
 import re
 from enum import Enum
-from typing import Final
+from typing import Final, NamedTuple
 
 from cluster.text.input_files import RECORDING_MAGIC
 
@@ -30,9 +34,46 @@ class OutputKind(Enum):
     SCREENSHOT = "screenshot"
 
 
+_PAGE = _HTML_HEAD + rb'<meta name="generator" content="faultline">'
+_SVG = (
+    rb'<svg xmlns="[^"]+" width="\d+" height="\d+" viewBox="[\d ]+" font-family="monospace" font-size="14">\n'
+    rb'<rect width="100%" height="100%" fill="#\w{6}"/>\n<g>'
+)
+_MERMAID = rb"sequenceDiagram\n    %% Exported by faultline\n"
+_CHROME = rb'\{"traceEvents": \[\{"ph": "M", "name": "process_name", "pid": \d+, "args": \{"name": "faultline"\}\}'
+# ShiViz's usual header, and then an event with a step and a time, unless there are no events.
+_SHIVIZ = (
+    re.escape(rb"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})")
+    + rb'\n\n(?:\d+ \d+\.\d{6} .*\n\S+ \{"|# faultline checksum |\Z)'
+)
+
+_SEAL_LABEL: Final = b"faultline checksum"
+_CHECKSUM_DIGITS: Final = 16  # it detects edits, not forgeries
+
+
+class _Seal(NamedTuple):
+    """The bytes around the checksum. They go before `closing`, which is the end of the document."""
+
+    before: bytes
+    after: bytes
+    closing: bytes = b""
+
+    def format(self, body: bytes) -> bytes:
+        checksum = hashlib.sha256(body).hexdigest()[:_CHECKSUM_DIGITS]
+        return self.before + checksum.encode() + self.after + self.closing
+
+
+_XML_SEAL: Final = _Seal(b"<!-- " + _SEAL_LABEL + b" ", b" -->\n")
+_SEALS: Final = {
+    _PAGE: _XML_SEAL,
+    _SVG: _XML_SEAL,
+    _MERMAID: _Seal(b"    %% " + _SEAL_LABEL + b" ", b"\n"),
+    _CHROME: _Seal(b', "' + _SEAL_LABEL + b'": "', b'"', closing=b"}"),
+    _SHIVIZ: _Seal(b"# " + _SEAL_LABEL + b" ", b"\n"),
+}
 _MARKS: Final = {
     OutputKind.PAGE: (
-        _HTML_HEAD + rb'<meta name="generator" content="faultline">',
+        _PAGE,
         # The pages of 0.11.0 have no generator, so their style sheets identify them.
         _HTML_HEAD + rb"(?:<meta .*\n){2}<title>.*\n<style>\nbody \{ max-width: 1100px; .* color: #1f2328; \}",
         _HTML_HEAD + rb"(?:<meta .*\n\s*){2}<title>.*\n\s*<style>/\* screen\.js sets the two colours",
@@ -40,14 +81,7 @@ _MARKS: Final = {
     OutputKind.REPRO: (rb'\{\s*"format":\s*"faultline repro \d+"',),
     OutputKind.RECORDING: (re.escape(RECORDING_MAGIC),),
     OutputKind.LOG: (re.escape(LOG_HEADER),),
-    OutputKind.DIAGRAM: (
-        rb'<svg xmlns="[^"]+" width="\d+" height="\d+" viewBox="[\d ]+" font-family="monospace" font-size="14">\n'
-        rb'<rect width="100%" height="100%" fill="#\w{6}"/>\n<g>',
-        rb"sequenceDiagram\n    %% Exported by faultline\n",
-        rb'\{"traceEvents": \[\{"ph": "M", "name": "process_name", "pid": \d+, "args": \{"name": "faultline"\}\}',
-        # ShiViz's usual header, and then an event with a step and a time, unless there are no events.
-        re.escape(rb"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})") + rb'\n\n(?:\d+ \d+\.\d{6} .*\n\S+ \{"|\Z)',
-    ),
+    OutputKind.DIAGRAM: (_SVG, _MERMAID, _CHROME, _SHIVIZ),
     OutputKind.DRILL_RESULT: (rb'\{\s*"format":\s*\d+,\s*"at_s":\s*[\d.]+,\s*"blind":',),
     OutputKind.EFFECTS: (rb'\{\s*"format":\s*\d+,\s*"slug":\s*"[^"]*",\s*"seed":\s*\d+,\s*"untouched":',),
     OutputKind.SCREENSHOT: (
@@ -64,3 +98,28 @@ def identify_output(content: bytes) -> OutputKind | None:
         if any(re.match(mark, head) for mark in marks):
             return kind
     return None
+
+
+def seal_output(content: bytes) -> bytes:
+    """Add the seal, if this format has one."""
+    seal = _find_seal(content)
+    if seal is None:
+        return content
+    body = content.removesuffix(seal.closing)
+    return body + seal.format(body)
+
+
+def needs_seal(head: bytes) -> bool:
+    return _find_seal(head) is not None
+
+
+def has_intact_seal(content: bytes) -> bool:
+    seal = _find_seal(content)
+    if seal is None:
+        return False
+    body = content[: -len(seal.format(b""))]
+    return content == body + seal.format(body)
+
+
+def _find_seal(content: bytes) -> _Seal | None:
+    return next((seal for mark, seal in _SEALS.items() if re.match(mark, content[:HEAD_BYTES])), None)

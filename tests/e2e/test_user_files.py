@@ -192,9 +192,13 @@ def test_named_foreign_file_is_refused(option, capsys, monkeypatch):
 def test_debugger_replaces_only_its_own_file(verb, capsys):
     command = f"{DEBUG} --do '{verb}'"
     assert faultline(command) == 0
-    Path("mine").write_bytes(Path("mine").read_bytes() + b"stale")
     assert faultline(command) == 0
-    assert not Path("mine").read_bytes().endswith(b"stale")
+    if verb.startswith("export"):
+        edited = Path("mine").read_bytes().replace(b"n1", b"db")
+        Path("mine").write_bytes(edited)
+        assert faultline(command) == 2
+        assert "mine has been edited" in capsys.readouterr().err
+        assert Path("mine").read_bytes() == edited
     assert_refused(command, "mine", capsys)
 
 

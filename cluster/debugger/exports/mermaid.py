@@ -25,6 +25,7 @@ from cluster.telemetry.tracing.turns import ExternalEvent, SentMessage, Turn
 from cluster.text.escaping import escape_identifier, escape_mermaid
 
 CHARACTERS_MAX: Final = 50_000
+_SEAL_CHARACTERS: Final = 50  # room for the checksum line of a saved file
 _OMITTED_PER_NOTE_MIN: Final = 20  # the fewest omitted messages that get a note, so that notes stay rare
 _MARK: Final = "    %% Exported by faultline"  # a later export replaces only a file that has it
 _LABEL_LINE_LENGTH: Final = 32
@@ -40,7 +41,7 @@ def export_mermaid(trace: RunTrace, first_step: int, last_step: int) -> Export:
     for step, text in _diagram_lines(trace, all_nodes, first_step, last_step):
         line = f"    {text}"
         end = f"    Note over {all_nodes}: the diagram ends here, before step {step}"
-        if length + len(line) + len(end) + 2 > CHARACTERS_MAX:
+        if length + len(line) + len(end) + 2 + _SEAL_CHARACTERS > CHARACTERS_MAX:
             return Export("\n".join([*lines, end, ""]), ends_before_step=step)
         lines.append(line)
         length += len(line) + 1

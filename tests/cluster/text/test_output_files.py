@@ -75,6 +75,23 @@ def test_output_keeps_a_foreign_file_and_another_kind_behind_a_link(folder, old)
     assert link.read_bytes() == old
 
 
+@pytest.mark.parametrize(
+    "edit", [lambda data: data + b"<p>mine", lambda data: data.replace(b"old", b"my"), lambda data: data[:-44]]
+)
+def test_edited_page_is_kept(tmp_path, edit):
+    page = b'<!doctype html>\n<html lang="en">\n<meta charset="utf-8">\n<meta name="generator" content="faultline">old'
+    path = tmp_path / "a.html"
+    assert [save_output(path, page), save_output(path, page)] == [path, path]
+    edited = edit(path.read_bytes())
+    path.write_bytes(edited)
+    assert save_output(path, page) == tmp_path / "a.2.html"
+    assert path.read_bytes() == edited
+
+
+def test_empty_export_is_replaced(tmp_path):
+    assert {save_output(tmp_path / "a.log", SHIVIZ_HEADER) for _ in range(2)} == {tmp_path / "a.log"}
+
+
 def test_new_file_replaces_nothing(folder):
     write_new_file(folder / "a", b"first")
     with pytest.raises(FileExistsError):

@@ -8,6 +8,7 @@ import pytest
 from PIL import Image, ImageDraw
 from playwright.async_api import expect
 
+from cluster.text.output_files import write_output
 from tests.released.samples import FIFTH, unpacked
 from tests.tui.web.browser import TIMEOUT_MS, in_browser_loop, wait_for_text
 from tui.browser.run_page.page import render_document
@@ -325,8 +326,8 @@ def test_simulated_talk_gives_the_same_page_every_time(talk):
 @pytest.mark.parametrize("header", ["", "simulated = true\n"])
 def test_failed_step_exports_nothing(talk, header, capsys):
     talk.write_text(header + talk.read_text().replace("{votes} >= 2", "{votes} >= 3"))
-    previous = render_document("previous", ())
-    Path("talk.html").write_text(previous)
+    write_output("talk.html", render_document("previous", ()).encode())
+    previous = Path("talk.html").read_text()
     assert export("talk.html") == 1
     assert "nothing was exported: step 2" in capsys.readouterr().err
     assert Path("talk.html").read_text() == previous
