@@ -152,6 +152,14 @@ class RulesApplied(msgspec.Struct, frozen=True, array_like=True, tag="routed"):
     version: int
 
 
+class LinkUsed(msgspec.Struct, frozen=True, array_like=True, tag="used"):
+    """Reports the first traffic on a faulty link under this version of a proxy's rules."""
+
+    version: int
+    source: str
+    target: str
+
+
 class SkewApplied(msgspec.Struct, frozen=True, array_like=True, tag="skewed"):
     """Acknowledges that the process has applied a clock offset."""
 
@@ -191,6 +199,7 @@ ProcessMessage = (
     | Traced
     | FailpointFired
     | RulesApplied
+    | LinkUsed
     | SkewApplied
     | ResponseIntercepted
     | Done

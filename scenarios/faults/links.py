@@ -7,9 +7,10 @@ When a fault starts or ends, `LinkFaults` sends a new version of the rules to th
 or end once they have all acknowledged that version.
 """
 
+import sys
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from scenarios.faults.log import CallLater, FaultLog
 from scenarios.faults.steps import FaultStep
@@ -32,8 +33,19 @@ class LinkInjector(Protocol):
     def links(self) -> frozenset[DirectedLink]:
         """The links that this injector controls."""
 
+    @property
+    def reports_traffic(self) -> bool:
+        """Whether it reports to `LinkFaults.on_link_used`."""
+
     def apply(self, version: int, rules: Mapping[DirectedLink, LinkRule]) -> None:
         """Replace all rules. `rules` covers only this injector's links; a link without a rule is healthy."""
+
+
+class _IdleFault(NamedTuple):
+    """A fault that has met no traffic so far. It is in force under these `versions` of the rules."""
+
+    links: frozenset[DirectedLink]
+    versions: range
 
 
 class LinkFaults:
@@ -46,6 +58,7 @@ class LinkFaults:
         self._active: dict[FaultStep, ActiveNetworkFault] = {}
         self._resets: Counter[DirectedLink] = Counter()
         self._version = 0
+        self._idle: dict[FaultStep, _IdleFault] = {}
         # Injector -> (rules version, step, whether that version starts or ends the step).
         self._unconfirmed: dict[str, list[tuple[int, FaultStep, bool]]] = {}
 
@@ -74,8 +87,22 @@ class LinkFaults:
             self._resets.update(links)
         if step.has_end:
             self._active[step] = _build_active_fault(step, links)
-        self._log.begin(step, [injector.name for injector in self._injectors if injector.links & links])
+        injectors = [injector for injector in self._injectors if injector.links & links]
+        self._log.begin(step, [injector.name for injector in injectors])
+        if injectors and all(injector.reports_traffic for injector in injectors):
+            first = self._version + 1
+            self._idle[step] = _IdleFault(links, range(first, sys.maxsize if step.has_end else first + 1))
         self._send_rules(step, links, is_start=True)
+
+    def on_link_used(self, version: int, link: DirectedLink) -> None:
+        """Handle a proxy's report of traffic, which can arrive after the fault has ended."""
+        for step, fault in list(self._idle.items()):
+            if link in fault.links and version in fault.versions:
+                del self._idle[step]
+
+    def is_idle(self, step: FaultStep) -> bool:
+        """Return whether a fault has started in its proxies, and met no traffic there."""
+        return step in self._idle
 
     def _send_rules(self, step: FaultStep, links: frozenset[DirectedLink], *, is_start: bool) -> None:
         self._version += 1
@@ -111,6 +138,8 @@ class LinkFaults:
         active = self._active.pop(step, None)
         if active is not None:
             self._send_rules(step, active.links, is_start=False)
+            if idle := self._idle.get(step):
+                self._idle[step] = idle._replace(versions=range(idle.versions.start, self._version))
         return active is not None
 
 

@@ -353,7 +353,23 @@ class Timeline:
             return f"affected no operation with {next(iter(fault.where))} {', '.join(unaffected)}" if unaffected else ""
         if not self.log.has_targets(step):
             return "affected nothing: this run does not use the link"
-        return "started after the clients had finished" if step in self._late_steps else ""
+        if step in self._late_steps:
+            return "started after the clients had finished"
+        if self._is_idle(step):
+            return "met no traffic; change its time or its target, or set `optional = true` if a fix avoids the link"
+        return ""
+
+    def list_idle_network_faults(self) -> list[str]:
+        """Return the network faults of the spec that have tested nothing, and so keep the run from passing."""
+        return [f"{step.fault.type} {step.fault.target}" for step in self._steps if self._is_idle(step)]
+
+    def _is_idle(self, step: FaultStep) -> bool:
+        if step.is_manual or step.fault.optional or not self.log.has_started(step):
+            return False
+        if step.fault.do in RESPONSE_FAULTS:
+            has_hit = any(self._hits[step.index, value] for value in step.fault.where_values)
+            return self.log.has_targets(step) and not has_hit
+        return self.links.is_idle(step)
 
     # ---- timers and shutdown
 

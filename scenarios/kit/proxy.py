@@ -37,7 +37,7 @@ from scenarios.kit.process import Process
 from scenarios.kit.proxy_callers import identify_caller
 from scenarios.kit.proxy_responses import InFlightCalls, ResponseFaults
 from scenarios.kit.rpc import REQUEST_CODEC, RESPONSE_CODEC
-from scenarios.process_messages import ResponseIntercepted, RulesApplied, SetLinkRules
+from scenarios.process_messages import LinkUsed, ResponseIntercepted, RulesApplied, SetLinkRules
 from scenarios.spec.link_rules import LinkRule
 from scenarios.spec.link_targets import DirectedLink
 from scenarios.spec.links import PROXY_STARTED_EVENT
@@ -67,6 +67,8 @@ class Proxy:
         self.front_end = FrontEnd[_Connection](process.tasks, CONNECTIONS_MAX, self._trace_refusal)
         self.response_faults = ResponseFaults()
         self._rules: dict[DirectedLink, LinkRule] = {}
+        self._version = 0
+        self._unused_links: set[DirectedLink] = set()  # those with a rule, and no traffic since `_version` began
 
     def open(self) -> None:
         address = _parse_address(str(self.process.args["listen"]))
@@ -92,14 +94,22 @@ class Proxy:
         """Replace the fault rules, apply them to open connections, and acknowledge the new version to the runner."""
         resets_before = {connection: self._reset_count(connection.caller) for connection in self.front_end.connections}
         self._rules = {(rule.impairment.source, rule.impairment.target): rule for rule in update.rules}
+        self._version = update.version
+        self._unused_links = set(self._rules)
         self.response_faults.set_faults(fault for rule in update.rules for fault in rule.response_faults)
         for connection, resets in resets_before.items():
             # The runner requests a reset by increasing the count in a rule.
             if self._reset_count(connection.caller) > resets:
+                connection.report_traffic(connection.caller_end, connection.target_end)
                 connection.reset()
             else:
                 connection.apply_rules()
         self.process.send_to_runner(RulesApplied(self.process.name, update.version))
+
+    def report_traffic(self, link: DirectedLink) -> None:
+        if link in self._unused_links:
+            self._unused_links.remove(link)
+            self.process.send_to_runner(LinkUsed(self._version, *link))
 
     def _rules_both_ways(self, caller: str) -> tuple[LinkRule, LinkRule]:
         """Return the rules from the caller to the target, and from the target to the caller."""
@@ -148,8 +158,15 @@ class _Connection(Relay):
         self._in_flight_calls = InFlightCalls(proxy.response_faults)
         self._frames = {self.caller_end: FrameSplitter(), self.target_end: FrameSplitter()}
         self._is_dialing = False
+        callee = proxy.process.args["dst"]
+        self._link_from = {self.caller_end: (caller, callee), self.target_end: (callee, caller)}
+
+    def report_traffic(self, *senders: RelayEnd) -> None:
+        for sender in senders:
+            self.proxy.report_traffic(self._link_from[sender])
 
     def on_connected(self, end: RelayEnd) -> None:
+        self.report_traffic(self.caller_end, self.target_end)  # the handshake
         if end is self.caller_end and self.proxy.should_reject(self.caller):
             self.reset()
         else:
@@ -160,6 +177,7 @@ class _Connection(Relay):
         forward, backward = self.proxy.link_faults(self.caller)
         self.caller_end.to_opposite.set_fault(forward)
         self.target_end.to_opposite.set_fault(backward)
+        self.report_traffic(*(end for end in self._link_from if end.to_opposite.waiting_bytes))
         # A connection handshake needs both directions.
         if not (forward.cut or backward.cut or self._is_dialing):
             self._is_dialing = True
@@ -167,6 +185,7 @@ class _Connection(Relay):
         self.pump()
 
     def on_data(self, end: RelayEnd, data: bytes) -> None:
+        self.report_traffic(end)
         if not self.proxy.relays_rpc_frames:
             super().on_data(end, data)
             return

@@ -156,7 +156,7 @@ class Outcome(msgspec.Struct, frozen=True):
         manual_action_log: The user's manual actions during the run.
         write_error: Why `verdict.json` could not be written; otherwise empty. Without that file, the verdict is still
             valid but cannot be verified later.
-        warnings: They do not change the verdict, which rests on the oracle's coverage conditions.
+        warnings: The faults without effect. Only a network fault without traffic also changes the verdict.
         scheduling_delays_ms: The worst scheduling delay of each process, apart from pauses and freezes.
         stall: The longest stall that can have affected the run.
         repeated_runs: The earlier attempts that this run replaces. Only the command that made them knows of them.

@@ -141,6 +141,10 @@ class Records:
         """Return the runner's message for each planned fault that was not injected or affected nothing."""
         return tuple(str(text) for line in self._read_ending_phase_lines() for text in line.get("warnings") or ())
 
+    def idle_network_faults(self) -> tuple[str, ...]:
+        """Return the network faults that met no traffic and are not optional, as in "partition a | b"."""
+        return tuple(str(text) for line in self._read_ending_phase_lines() for text in line.get("idle_faults") or ())
+
     def ended_ns(self) -> int:
         """Return when the runner ended the run, or 0 if that was not recorded."""
         return max((line["mono_ns"] for line in self._read_ending_phase_lines()), default=0)

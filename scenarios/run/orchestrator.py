@@ -191,6 +191,7 @@ class Orchestrator:
                 done=not self._unfinished_clients(),
                 partial=self._is_partial,
                 warnings=self._timeline.describe_ineffective_steps(),
+                idle_faults=self._timeline.list_idle_network_faults(),
             )
             clean = await self._processes.close()
             self._environment.servers.close()
@@ -462,15 +463,24 @@ class Orchestrator:
                 self._handle_trace_event(event, name)
             case control.FailpointFired(name=name, fault_index=step, operation_id=value):
                 self._timeline.on_failpoint(name, step, value)
-            case control.RulesApplied(name=name, version=version):
-                self._timeline.on_rules_applied(name, version)
-            case control.ResponseIntercepted(fault_index=step, operation_id=value):
-                self._timeline.on_response_fault(step, value)
+            case control.RulesApplied() | control.LinkUsed() | control.ResponseIntercepted():
+                self._handle_proxy_message(message)
             case control.Done(name=name):
                 self._handle_client_done(name)
             case control.RecordLost(reason=reason):
                 self._fail(reason)
         self._state_changed.set()
+
+    def _handle_proxy_message(
+        self, message: control.RulesApplied | control.LinkUsed | control.ResponseIntercepted
+    ) -> None:
+        match message:
+            case control.RulesApplied(name=name, version=version):
+                self._timeline.on_rules_applied(name, version)
+            case control.LinkUsed(version=version, source=source, target=target):
+                self._timeline.links.on_link_used(version, (source, target))
+            case control.ResponseIntercepted(fault_index=step, operation_id=value):
+                self._timeline.on_response_fault(step, value)
 
     def _handle_client_done(self, name: str) -> None:
         if self._unfinished_clients() == {name}:

@@ -103,6 +103,8 @@ class Proxies:
 class ProxyInjector:
     """A `LinkInjector` that sends link fault rules to a proxy process, which confirms them with `RulesApplied`."""
 
+    reports_traffic = True
+
     def __init__(self, route: ProxyRoute, send: Callable[[str, RunnerMessage], None]) -> None:
         self.name = route.name
         self.links = route.links

@@ -43,6 +43,8 @@ def modules_to_preload(backends: Mapping[str, Backend]) -> tuple[str, ...]:
 class PeerLinkInjector:
     """Sends link faults to the servers of one group, which apply them without a proxy. Implements `LinkInjector`."""
 
+    reports_traffic = False  # the servers of a group always exchange heartbeats
+
     def __init__(self, backend: str, group: Group, servers: tuple[str, ...]) -> None:
         self.name = backend
         self.links = frozenset((a, b) for a in servers for b in servers if a != b)

@@ -71,6 +71,8 @@ class SpecNames(msgspec.Struct, frozen=True):
 def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     yield from _trigger_errors(key, fault, known)
     yield from _field_errors(key, fault)
+    if fault.optional and fault.do not in LINK_FAULTS:
+        yield f"{key}.optional: applies only to network faults; remove it"
     for name in ("at_ms", "after_ms", "duration_ms", "delay_ms", "jitter_ms"):
         duration = getattr(fault, _ATTRIBUTE_BY_KEY[name])
         if duration is not None:

@@ -56,6 +56,7 @@ class Fault(SpecTable, frozen=True, kw_only=True):
         percent: The percentage of messages that a `loss` fault drops.
         skew_ms: How far a `skew` fault sets the process's wall clock ahead. Timers are unaffected.
         when: A condition, "SETTING=VALUE". The fault is injected only if it holds.
+        optional: Whether a run can pass even if this network fault meets no traffic.
         reason: The real-world event that the fault represents, for display.
     """
 
@@ -76,6 +77,7 @@ class Fault(SpecTable, frozen=True, kw_only=True):
     percent: float = 0.0
     skew_ms: float = 0.0
     when: str = ""
+    optional: bool = False
     reason: str = ""
 
     @property

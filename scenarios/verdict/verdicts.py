@@ -5,7 +5,8 @@ first of these cases that applies gives the verdict:
 1. ERROR: the run could not be completed, or its records are damaged.
 2. VACUOUS (inconclusive): the run did not exercise the failure.
 3. FAIL: there are more violations than the incident allows.
-4. VACUOUS: some work did not finish, or a fix is enabled but the records do not show it taking effect.
+4. VACUOUS: some work did not finish, a network fault met no traffic, or a fix is enabled but the records do not
+   show it taking effect.
 5. PASS.
 
 The module `stalls` makes one exception to the second case, for wrong data in a run during which the host stalled.
@@ -66,12 +67,14 @@ def compute_verdict(
     manual_actions = tuple[str, ...]()
     alerts = tuple[AlertFired, ...]()
     warnings = tuple[FaultWarning, ...]()
+    idle_faults = tuple[str, ...]()
     try:
         manual_actions = records.manual_action_log()
         for ledger in records.ledger_names():
             records.ledger(ledger)
         if not run_error:  # a partial run proves nothing
             warnings = tuple(map(FaultWarning, records.fault_warnings()))
+            idle_faults = records.idle_network_faults()
             oracle_result = incident.oracle.judge(records, params)
             alerts = find_fired_alerts(incident.spec.drill.alert_rules, records)
     except (RecordsDamaged, OracleFailed) as damage:
@@ -80,6 +83,9 @@ def compute_verdict(
         error_message = error_message or f"the oracle cannot read the records: {type(error).__name__}: {error}"
     coverage = labels_to_keys(params.slug, {**oracle_result.coverage, **oracle_result.fixed, **oracle_result.finished})
     status = _choose_verdict(oracle_result, incident.spec.verdict.max_violations, error_message)
+    if status == "PASS" and idle_faults:
+        status = "VACUOUS"
+        coverage |= {f"the fault `{fault}` met traffic": False for fault in idle_faults}
     outcome = Outcome(
         slug=params.slug,
         variant=params.variant,

@@ -55,6 +55,7 @@ class FakeInjector:
     """A fake edge between w1 and redis that records its rules, and sets an event when they are cleared."""
 
     name = "x1"
+    reports_traffic = True
     links = frozenset({("w1", "redis"), ("redis", "w1")})
 
     def __init__(self) -> None:
@@ -415,6 +416,26 @@ async def test_step_targeting_a_role_that_stays_vacant_never_begins(tmp_path: Pa
     assert timeline.pending_steps == {"fault[0]"}
 
 
+@pytest.mark.parametrize(
+    ("optional", "version", "link", "is_idle"),
+    [
+        (False, 1, ("w1", "redis"), False),
+        (False, 1, ("redis", "w1"), True),
+        (False, 2, ("w1", "redis"), True),  # after the partition
+        (True, 2, ("w1", "redis"), False),
+    ],
+)
+async def test_network_fault_is_idle_without_traffic_while_it_lasts(tmp_path, optional, version, link, is_idle):
+    injector = FakeInjector()
+    fault = Fault(at_ms=0, type="partition", target="w1 > redis", duration_ms=1, optional=optional)
+    timeline = timeline_of(Kernel(), tmp_path, fault, injector=injector)
+    timeline.start_initial_steps()
+    timeline.on_rules_applied("x1", 1)
+    await injector.healed.wait()
+    timeline.links.on_link_used(version, link)
+    assert timeline.list_idle_network_faults() == (["partition w1 > redis"] if is_idle else [])
+
+
 async def test_steps_without_effect_are_described(tmp_path):
     refunds = {"order": ("o1", "o2")}
     faults = (
@@ -431,6 +452,7 @@ async def test_steps_without_effect_are_described(tmp_path):
     timeline.start_initial_steps()
     timeline.processes.on_stopped("w1", 1)
     timeline.on_rules_applied("x1", 99)
+    timeline.links.on_link_used(2, ("w1", "redis"))
     timeline.on_response_fault(6, "o1")
     timeline.on_workload_finished()
     timeline.on_trace_event("late", "w2")

@@ -17,6 +17,7 @@ from scenarios.backends.redis import embedded
 from scenarios.backends.redis.client import RedisClient
 from scenarios.kit.proxy import CONNECTIONS_MAX
 from scenarios.kit.rpc import OK, OutcomeUnknown, RpcClient, serve
+from scenarios.process_messages import LinkUsed
 from scenarios.spec.link_rules import LinkRule
 from tests.scenarios.kit.proxied import CUT, HEALTHY, RunningProxy, between, response_fault_rule, running
 
@@ -40,6 +41,19 @@ async def test_calls_and_responses_are_forwarded(tmp_path: Path) -> None:
         caller = await RpcClient.connect(str(tmp_path / "x1"))
         answers = await asyncio.gather(*(caller.call("charge", payment=f"p-{number}") for number in range(50)))
         assert [answer.body["payment"] for answer in answers] == [f"p-{number}" for number in range(50)]
+
+
+async def test_first_traffic_under_each_version_of_the_rules_is_reported(tmp_path: Path) -> None:
+    async with between(tmp_path, calls=True) as (proxy, tasks):
+        await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
+        caller = await RpcClient.connect(str(tmp_path / "x1"))
+        await caller.call("charge", payment="p-0")
+        proxy.obey()
+        proxy.obey()
+        await caller.call("charge", payment="p-1")
+        await caller.call("charge", payment="p-2")
+        used = [message for message in proxy.lived.said if isinstance(message, LinkUsed)]
+        assert used == [LinkUsed(2, "a", "b"), LinkUsed(2, "b", "a")]
 
 
 async def test_dropped_response_keeps_the_effect_and_the_connection(tmp_path: Path) -> None:

@@ -54,6 +54,19 @@ def test_fault_that_was_never_injected_is_reported_by_run_and_verify(capsys):
 
 
 @pytest.mark.exhaustive
+def test_partition_without_traffic_makes_the_run_vacuous():
+    pack = write_minimal("a")
+    (pack / "peer.py").write_text("async def main(process):\n    await process.serve_forever()\n")
+    with (pack / "incident.toml").open("a") as spec:
+        spec.write('[[process]]\nname = "peer"\nmodule = "peer"\n[[link]]\nsrc = "app"\ndst = "peer"\n')
+        spec.write('[[fault]]\ntype = "partition"\ntarget = "app | peer"\nat_ms = 0\n')
+    outcome = json.loads(faultline("run", "./a", "--variant", "fixed", "--json", "--scale", "1").stdout)
+    assert outcome["verdict"] == "VACUOUS"
+    assert outcome["coverage"]["the fault `partition app | peer` met traffic"] is False
+    assert run(["verify", outcome["run_dir"], "--incident", "./a"]) == 3
+
+
+@pytest.mark.exhaustive
 def test_run_directory_never_loads_the_pack_that_it_refers_to(tmp_path, monkeypatch, capsys):
     pack = write_minimal("tiny")
     pair = faultline("pair", "./tiny", "--json", "--scale", "1")
