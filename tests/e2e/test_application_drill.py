@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 from contextlib import closing
 from pathlib import Path
@@ -94,6 +95,70 @@ def test_cause_that_cannot_start_is_replaced_and_only_the_trainees_losses_are_sc
     assert servers["application"]["passed"] == ["no-empty-note"]
     assert "starting with" in output.out
     assert "Zq81xT7pLm42vB" not in output.out + output.err
+
+
+# Three queues, of which the table and the stream keep 9,000 finished jobs. The list is not in Redis's first database.
+QUEUES = r"""
+[server.db]
+preset = "postgres"
+[server.redis]
+preset = "redis"
+
+[setup.schema]
+depends_on = ["db", "redis"]
+command = ["bash", "-ec", '''
+psql -X {db.url} -c "CREATE TABLE jobs (id serial, state text)" \
+  -c "INSERT INTO jobs (state) SELECT 'done' FROM generate_series(1, 9000)"
+redis-cli -u {redis.url} EVAL "for n = 1, 9000 do redis.call('XADD', 'events', '*', 'n', n) end" 0
+redis-cli -u {redis.url} XGROUP CREATE events mail $ ENTRIESREAD 9000''']
+
+[server.shop]
+driver = true
+depends_on = ["schema"]
+command = ["bash", "-c", '''
+while sleep 0.2; do
+  echo "INSERT INTO jobs (state) VALUES ('new');" >&3
+  printf '%s\n' 'SELECT 2' 'LPUSH emails hello' 'SELECT 0' 'XADD events * n 1' >&4
+done 3> >(psql -Xq {db.url}) 4> >(redis-cli -u {redis.url} >/dev/null)''']
+
+[server.worker]
+depends_on = ["schema"]
+command = ["bash", "-c", '''
+while sleep 0.2; do
+  echo "UPDATE jobs SET state = 'done' WHERE id IN
+    (SELECT id FROM jobs WHERE state = 'new' FOR UPDATE SKIP LOCKED);" >&3
+  printf '%s\n' 'SELECT 2' 'RPOP emails 99' 'SELECT 0' 'XREADGROUP GROUP mail me NOACK STREAMS events >' >&4
+done 3> >(psql -Xq {db.url}) 4> >(redis-cli -u {redis.url} >/dev/null)''']
+"""
+QUEUES_CAUSES = """
+customers = "drivers"
+cause.dead = { diagnosis = "A dead worker", inject = "fault crash worker", check = ":", repair = ["start worker"] }
+"""
+QUEUES_SCRIPT = """
+at 0 shell until [ $(routes | grep -c growing) = 3 ]; do sleep 1; done; routes | grep ^queue
+at 0 shell start worker; until [ $(routes | grep -c ': [0-9] waiting') = 3 ]; do sleep 1; done; status worker
+at 0 shell { echo 'BEGIN; LOCK jobs;'; until routes db | grep -q 'depth unknown'; do sleep 1; done; } | psql
+at 0 shell ! grep -E 'monitoring|count\\(|LLEN' logs/db.log logs/requests.log
+"""
+
+
+@needs("postgres", "redis-server", "redis-cli")
+def test_backlog_is_shown_without_finished_jobs_and_measuring_leaves_no_trace(runtime, monkeypatch, capsys):
+    monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
+    script = runtime / "script.txt"
+    script.write_text(QUEUES_SCRIPT)
+    options = ("--script", str(script), "--pace", "responsive", "--json")
+    run(["drill", write_drill(runtime, QUEUES_CAUSES, QUEUES), *options])
+    output = capsys.readouterr()
+    log = json.loads(output.out)["log"]
+    text = output.out + output.err
+    depths = dict(re.findall(r"queue (\S+)(?: \(mail\))? on \w+: ([\d,]+) waiting for worker, growing", text))
+    assert depths.keys() == {"emails", "events", "jobs"}
+    assert all(0 < int(depth.replace(",", "")) < 9000 for depth in depths.values())
+    assert re.search(r"worker +up +- +\d+ +- +1\b", text)
+    assert [each["exit_code"] for each in log["deeds"] if each["deed"]["verb"] == "shell"] == [0] * 4
+    assert log["servers"]["leftovers"] == []
 
 
 FLAKY = """

@@ -108,7 +108,8 @@ class TextPrompt:
         lines = queries.format_metrics(batches, phrase)
         if phrase or not batches or not batches[-1].observation.routes:
             return lines
-        return [*(f"  {line}" for line in format_routes(batches[-1].observation.routes)), "", *lines]
+        observation = batches[-1].observation
+        return [*(f"  {line}" for line in format_routes(observation.routes, observation.queues)), "", *lines]
 
     def _query_alerts(self) -> list[str]:
         session = self._session

@@ -222,6 +222,7 @@ class ServerDriver:
     async def _poll(self) -> None:
         while True:
             self._observer.read_logs(self._lab.view, self._journal.now_s())
+            self._observer.record_starts(self._lab.view, self._journal.now_s())
             self._commands.poll()
             if self._traffic.has_overdue_request or any(map(self._monitor.has_probe_failed, self._incident_alerts)):
                 self._journal.report_failure()

@@ -1,7 +1,7 @@
 """Collects what the trainee of a server drill can observe: the logs, the processes and the application's metrics."""
 
 import re
-from collections import Counter, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -26,12 +26,13 @@ from scenarios.drill.trainee.observations import (
     Outcomes,
     Signal,
 )
-from scenarios.drill.trainee.routes import RouteState
+from scenarios.drill.trainee.routes import QueueState, RouteState
 from scenarios.drill.trainee.signals import SignalMeter
 
 LINES_MAX = 1_000  # per process and batch in the console; the log files have every line
 LINE_CHARS_MAX = 500
 RECENT_S = 5.0  # as many seconds as the console's error rate covers
+_RESTARTS_RECENT_S = 20.0  # two turns of a crash loop, even if the program starts slowly
 _READ_BYTES_MAX = 1 << 20
 _LEVEL_PATTERNS: dict[Level, re.Pattern[str]] = {
     "ERROR": re.compile(r'\b(ERROR|FATAL|PANIC|CRITICAL)\b|"level":"(error|fatal|panic)"| [EC] \| |^[\w.]+Error: '),
@@ -57,6 +58,7 @@ class ServerObserver:
         hidden: Matches the log lines to withhold, because they would reveal the injection.
         mask: Takes a process and a line of its output, and returns the line to keep.
         measure_routes: Returns the present state of an application's routes.
+        list_queues: Returns the latest state of its queues.
     """
 
     def __init__(
@@ -68,9 +70,11 @@ class ServerObserver:
         self._offsets = Counter[str]()
         self._logged_s: dict[str, float] = {}  # the time of each process's latest line
         self._recent: deque[Request] = deque()  # even those of the previous batch
+        self._started_s = defaultdict[str, list[float]](list)  # when each start of each process was first seen
         self.hidden = ""
         self.mask: Callable[[str, str], str] = lambda process, line: line
         self.measure_routes: Callable[[], tuple[RouteState, ...]] = tuple
+        self.list_queues: Callable[[], tuple[QueueState, ...]] = tuple
         self.begin_batch(0.0)
 
     def begin_batch(self, at_s: float) -> None:
@@ -165,6 +169,15 @@ class ServerObserver:
                 self._offsets[server.name] = offset + len(data)
                 self.add_output(server.name, data.decode(errors="replace").splitlines(), at_s)
 
+    def record_starts(self, view: ClusterView, at_s: float) -> None:
+        assert view.lab is not None
+        for server in view.lab.servers:
+            started_s = self._started_s[server.name]
+            started_s += [at_s] * (view.nodes[server.node].epoch - len(started_s))
+
+    def _count_recent_restarts(self, process: str, at_s: float) -> int:
+        return sum(at_s - started_s <= _RESTARTS_RECENT_S for started_s in self._started_s[process][1:])
+
     def _save(self, process: str, lines: list[str]) -> None:
         try:
             with (self._log_dir / f"{process}.log").open("a", encoding="utf-8") as file:
@@ -197,7 +210,8 @@ class ServerObserver:
             gap_s = self._gap_s(server.name, at_s)
             role = next((each.role for each in view.traffic.counts.nodes if each.node == server.node), "")
             silent_s = at_s - self._logged_s[server.name]
-            processes.append(ObservedProcess(server.name, is_up, node.pid, node.epoch, gap_s, role, silent_s))
+            restarts = self._count_recent_restarts(server.name, at_s)
+            processes.append(ObservedProcess(server.name, is_up, node.pid, node.epoch, gap_s, role, silent_s, restarts))
         names = (self._request_log, *(process.name for process in processes), *self._line_counts)
         began_ns = round(self.began_s * NS)
         failed_s = [request.answered_s for request in self.requests if request.has_failed]
@@ -214,6 +228,7 @@ class ServerObserver:
             counted_s=at_s - self.began_s,
             outcomes=Outcomes(self._measure_errors(), max(failed_s, default=0.0), missing_count),
             routes=self.measure_routes(),
+            queues=self.list_queues(),
         )
 
     def _measure_errors(self) -> dict[str, float]:

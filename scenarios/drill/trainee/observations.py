@@ -14,7 +14,7 @@ from typing import Literal
 import msgspec
 
 from scenarios.drill.model.log_lines import LogEntry, ObservedLine, find_matches, split_search_terms
-from scenarios.drill.trainee.routes import RouteState
+from scenarios.drill.trainee.routes import QueueState, RouteState
 
 NS = 1_000_000_000  # nanoseconds per second
 # The names of the signals that every service with clients has.
@@ -94,6 +94,7 @@ class ObservedProcess(msgspec.Struct, frozen=True):
             process writes no log.
         role: The role that it reports, such as "leader"; "" for none.
         silent_s: With steady traffic, the time since its last log line; otherwise None.
+        recent_restarts: In a server drill, how many times it was restarted in the last few seconds.
     """
 
     name: str
@@ -103,6 +104,7 @@ class ObservedProcess(msgspec.Struct, frozen=True):
     longest_gap_s: float | None
     role: str = ""
     silent_s: float | None = None
+    recent_restarts: int = 0
 
 
 class Change(msgspec.Struct, frozen=True):
@@ -163,7 +165,7 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
         scale: The batch's time scale; 0 if it is unknown.
         impact: With steady traffic, the batch's customer impact so far.
         counted_s: The period that `counts` covers, if they grow with it; otherwise 0.
-        routes: In a drill on a team's own application, the state of its routes at the end of the period.
+        routes, queues: In a drill on a team's own application, their state at the end of the period.
     """
 
     began_ns: int = 0
@@ -180,6 +182,7 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
     counted_s: float = 0.0
     outcomes: Outcomes = Outcomes()
     routes: tuple[RouteState, ...] = ()
+    queues: tuple[QueueState, ...] = ()
 
     def signal(self, name: str) -> Signal | None:
         """Return the signal with this name, if the batch has it."""

@@ -1,4 +1,4 @@
-"""`RouteState`: what monitoring shows of the requests from one program to another, and its table."""
+"""`RouteState` and `QueueState`: what monitoring shows of the traffic between an application's programs."""
 
 from collections.abc import Sequence
 
@@ -37,6 +37,33 @@ class RouteState(msgspec.Struct, frozen=True):
         return format_rate(self.rate), format_rate(self.usual_rate), errors, *latencies
 
 
+class QueueState(msgspec.Struct, frozen=True):
+    """A queue on `server`, from which the program `consumer` takes jobs.
+
+    Attributes:
+        depth: The number of waiting jobs, or None if the server does not report it now.
+        growth_per_s: Negative if it shrinks, and 0 if it has no trend.
+    """
+
+    name: str
+    consumer: str
+    server: str
+    depth: int | None
+    growth_per_s: float = 0.0
+
+    @property
+    def is_growing(self) -> bool:
+        return self.growth_per_s > 0
+
+    def describe_depth(self) -> str:
+        if self.depth is None:
+            return f"depth unknown: cannot read it from {self.server}"
+        text = f"{self.depth:,} waiting for {self.consumer}"
+        if not self.growth_per_s:
+            return text
+        return f"{text}, {'growing' if self.is_growing else 'shrinking'} by {format_rate(abs(self.growth_per_s))}"
+
+
 def format_rate(rate: float) -> str:
     number = f"{rate:.1f}".removesuffix(".0") if rate < 10 else f"{rate:.0f}"
     return f"{number}/s"
@@ -48,7 +75,8 @@ def format_latency(latency_s: float | None) -> str:
     return f"{latency_s:.1f} s" if latency_s >= 1 else f"{max(1, round(1_000 * latency_s))} ms"
 
 
-def format_routes(routes: Sequence[RouteState]) -> list[str]:
+def format_routes(routes: Sequence[RouteState], queues: Sequence[QueueState]) -> list[str]:
     rows = [("ROUTE", *map(str.upper, COLUMNS), "")]
     rows += [(route.name, *route.format_cells(), route.symptom) for route in routes]
-    return [line.rstrip() for line in align_columns(rows)]
+    lines = [line.rstrip() for line in align_columns(rows)]
+    return lines + [f"queue {queue.name} on {queue.server}: {queue.describe_depth()}" for queue in queues]

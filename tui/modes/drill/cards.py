@@ -24,8 +24,13 @@ UNUSUAL_GAP_FACTOR = 3.0  # a silence is unusual from this multiple of the basel
 UNUSUAL_GAP_MIN_S = 1.0  # a busy host causes shorter ones
 USUAL_GAP_MAX_S = 4.0  # a process that logs less often, such as an idle database, may be silent for any time
 GAUGE_MIN = 50  # ms or log entries; a healthy lab node stays far below this
+_LOOP_RESTARTS_MIN = 2  # within seconds; a single one is a deploy or a repair
 _GAUGE_FORMATS = {DISK_LATENCY: "disk {:.0f} ms", PEER_RTT: "RTT {:.0f} ms", REPLICATION_LAG: "{:.0f} behind"}
 _STATES_BY_URGENCY = ("dead", "warn", "leader", "candidate", "follower", "observer")
+
+
+class RestartLoop(Label):
+    """The note of a process that keeps restarting. Neither a card nor a chip may leave it out, or cut it."""
 
 
 class ProcessReport(NamedTuple):
@@ -95,6 +100,8 @@ def _list_notable_lines(view: DrillView, batches: Sequence[BatchView], from_s: f
 def _describe_process(
     process: ObservedProcess, usual_gap_s: float | None, batch: BatchView, view: DrillView
 ) -> Iterator[Label]:
+    if _keeps_restarting(process):  # first, because a low card has one note, and this one explains the errors
+        yield RestartLoop((_format_restarts(process),), "bad")
     gap_s = process.longest_gap_s
     if process.silent_s is not None and batch is view.batches[-1]:  # a silence that has ended is no present symptom
         gap_s = process.silent_s
@@ -104,6 +111,14 @@ def _describe_process(
         elif gap_s is not None and gap_s > max(UNUSUAL_GAP_MIN_S, UNUSUAL_GAP_FACTOR * usual_gap_s):
             seconds = f"{gap_s:.1f}" if gap_s < 10 else f"{gap_s:.0f}"
             yield Label((f"silent {seconds} s", f"silent {gap_s:.0f}s", "silent"), "warn")
+
+
+def _keeps_restarting(process: ObservedProcess) -> bool:
+    return process.recent_restarts >= _LOOP_RESTARTS_MIN
+
+
+def _format_restarts(process: ObservedProcess) -> str:
+    return count(process.starts - 1, "restart")
 
 
 def _describe_lines(lines: Sequence[ObservedLine]) -> Iterator[Label]:
@@ -161,9 +176,9 @@ def _rank(report: ProcessReport) -> int:
 
 
 def _list_notes(report: ProcessReport) -> tuple[Label, ...]:
-    starts = report.process.starts
-    restarts = (Label((count(starts - 1, "restart"),), "warn"),) if starts > 1 else ()
-    return (*report.symptoms, *restarts)
+    if report.process.starts <= 1 or _keeps_restarting(report.process):
+        return report.symptoms
+    return (*report.symptoms, Label((_format_restarts(report.process),), "warn"))
 
 
 def build_client_card(view: DrillView, component: Component) -> Node:

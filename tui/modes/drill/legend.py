@@ -8,7 +8,7 @@ LEGENDS: dict[str, Legend] = {
         "Service": [
             Symbol("★", "leader", "reports that it is the leader or primary"),
             Symbol("●", "follower", "running"),
-            Symbol("▲", "warn", "has new warnings or errors, is slow, or was silent for unusually long"),
+            Symbol("▲", "warn", "has new warnings or errors, is slow or unusually silent, or keeps restarting"),
             Symbol("✖", "dead", "down, or failing requests"),
             Symbol("○", "observer", "has finished its work"),
             Symbol("━▶ └┴┘", "accent", "calls"),

@@ -13,7 +13,7 @@ from scenarios.drill.servers.alerts import BUILT_IN_ALERTS, NO_RESPONSES, WORK_S
 from scenarios.drill.trainee.countdown import Wait
 from scenarios.drill.trainee.log_groups import LogGroup
 from scenarios.drill.trainee.observations import NS, AlertState, BatchObservation, Change, Outcomes
-from scenarios.drill.trainee.routes import RouteState
+from scenarios.drill.trainee.routes import QueueState, RouteState
 from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch
 from scenarios.spec.drill import ServiceOverview
@@ -204,6 +204,10 @@ class DrillView(ModeView, frozen=True):
     def routes(self) -> tuple[RouteState, ...]:
         """The present state of the routes of a team's own application."""
         return self.batches[-1].observation.routes if self.batches else ()
+
+    @property
+    def queues(self) -> tuple[QueueState, ...]:
+        return self.batches[-1].observation.queues if self.batches else ()
 
     @property
     def is_measuring_impact(self) -> bool:

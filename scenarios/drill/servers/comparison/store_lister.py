@@ -64,11 +64,15 @@ def group_keys(keys: Iterable[tuple[str, bytes, bool]], suffix: str = "") -> Ite
 
 
 class Redis:
-    def __init__(self, port: str) -> None:
-        self._socket = socket.create_connection(("127.0.0.1", int(port)), _TIMEOUT_S)
+    def __init__(self, port: str, *, timeout_s: float = _TIMEOUT_S, logs_in: bool = True) -> None:
+        self._socket = socket.create_connection(("127.0.0.1", int(port)), timeout_s)
         self._replies = self._socket.makefile("rb")
-        if password := os.environ.get("REDISCLI_AUTH"):
+        if logs_in and (password := os.environ.get("REDISCLI_AUTH")):
             self.call("AUTH", password)
+
+    def close(self) -> None:
+        self._replies.close()
+        self._socket.close()
 
     def call(self, *words: str | bytes) -> Any:
         return self.call_all([words])[0]

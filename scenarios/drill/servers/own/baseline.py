@@ -10,6 +10,7 @@ from typing import NamedTuple
 import msgspec
 
 from scenarios.drill.servers.own.calls import Call, Kind, Route
+from scenarios.drill.servers.own.queues import Queue, find_queues
 from scenarios.drill.servers.traffic import LATENCY_MAX_S
 
 _PARTS = 4  # the baseline is judged in parts, so that a burst at the start does not look like steady work
@@ -74,6 +75,7 @@ class Baseline(msgspec.Struct, frozen=True, kw_only=True):
     redirecting_routes: frozenset[Route]
     background: dict[Kind, float]
     tables: tuple[TableUsage, ...]
+    queues: tuple[Queue, ...] = ()
     endpoints: tuple[Endpoint, ...] = ()
 
     @property
@@ -125,6 +127,7 @@ def measure_baseline(calls: Sequence[Call], drivers: Collection[str], began_s: f
         redirecting_routes=frozenset(call.route for call in calls if call.is_redirect),
         background=background,
         tables=_list_tables(calls, period),
+        queues=find_queues(calls, path),
         endpoints=_list_endpoints(calls, period),
     )
 

@@ -29,6 +29,7 @@ from scenarios.drill.servers.outcome.measurements import ALERT_LOG
 from scenarios.drill.servers.own.baseline import Baseline
 from scenarios.drill.servers.own.calls import Call, CallLog, Route
 from scenarios.drill.servers.own.checks import run_checks
+from scenarios.drill.servers.own.queue_meter import QueueMeter
 from scenarios.drill.servers.own.route_meter import WINDOW_S, RouteMeter, find_silence_max_s
 from scenarios.drill.servers.shell.operations import ROUTES
 from scenarios.drill.servers.shell.shells import ScriptResult
@@ -84,11 +85,13 @@ class DriverTraffic:
         assert opened is not None
         self._log = CallLog(opened.servers, self._clock)
         self._meter = RouteMeter(self._baseline, self._log, self._clock())
+        self._queues = QueueMeter(self._baseline.queues, connection, self._clock)
         keeps_values = connection.workbench.drill.servers.keeps_request_values
         self._maskers = defaultdict[str, LogMasker](partial(LogMasker, keeps_values=keeps_values))
         connection.lab.listeners.append(self._handle_event)
         connection.observer.mask = self._mask_log_line
         connection.observer.measure_routes = self._measure_routes
+        connection.observer.list_queues = self._queues.list_states
 
     def _mask_log_line(self, process: str, line: str) -> str:
         return self._maskers[process].mask(mask_passwords(line, self._connection.workbench.passwords))
@@ -102,7 +105,8 @@ class DriverTraffic:
 
     def _format_routes(self, arguments: Sequence[str]) -> str:
         routes = [route for route in self._measure_routes() if all(word in route.name.split() for word in arguments)]
-        return "\n".join(format_routes(routes)) if routes else "no such route; usage: routes [PROGRAM...]"
+        queues = [queue for queue in self._queues.list_states() if {*arguments} <= {queue.consumer, queue.server}]
+        return "\n".join(format_routes(routes, queues)) if routes else "no such route; usage: routes [PROGRAM...]"
 
     @property
     def has_overdue_request(self) -> bool:
@@ -116,7 +120,9 @@ class DriverTraffic:
     # ---- watching the calls
 
     async def run(self) -> None:
-        await self._watch(self._connection.on_request)
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(self._queues.run())
+            await self._watch(self._connection.on_request)
 
     async def run_for_trial(self, clock: Clock, on_request: Callable[[Request], None]) -> None:
         offset_s = clock() - self._clock()

@@ -29,7 +29,7 @@ ROUTES: Final = "routes"
 # A causes file may use these names for commands of its own.
 INFRASTRUCTURE_USAGES: Final = {
     APPLICATION: ("app, app help", "the application's releases, settings and pool"),
-    ROUTES: ("routes", "show the rate, errors and latency of each route"),
+    ROUTES: ("routes", "show each route's figures, and each queue's depth"),
     "connect": ("connect NAME [PORT]", "test a TCP connection to a server"),
     "on": ("on NAME COMMAND...", "run a command, such as connect, on a server"),
     "firewall": ("firewall [delete RULE]", "list the rules between the servers, or delete one"),
@@ -199,13 +199,14 @@ class Operations:
     def _format_status(self, servers: Sequence[ServerInfo]) -> str:
         view = self._lab.view
         roles = {node.node: node.role for node in view.traffic.counts.nodes}
-        rows = [("NAME", "STATE", "ROLE", "PID", "PORTS ON 127.0.0.1")]
+        rows = [("NAME", "STATE", "ROLE", "PID", "PORTS ON 127.0.0.1", "RESTARTS")]  # scripts count from the left
         for server in servers:
             state = self._state(server)
             role = roles.get(server.node) if state == "up" else ""
             pid = "-" if state == "down" else str(view.nodes[server.node].pid)
             ports = " ".join(f"{port.name}={port.port}" for port in server.ports)
-            rows.append((server.name, state, role or "-", pid, ports or "-"))
+            restarts = max(0, view.nodes[server.node].epoch - 1)
+            rows.append((server.name, state, role or "-", pid, ports or "-", str(restarts)))
         return "\n".join(align_columns(rows))
 
     def _find_primary(self) -> str:

@@ -16,7 +16,7 @@ from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.orders.application import Load, Request
 from scenarios.drill.trainee.log_groups import group_lines
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, AlertState, BatchObservation, Change, ObservedProcess
-from scenarios.drill.trainee.routes import RouteState
+from scenarios.drill.trainee.routes import QueueState, RouteState
 from scenarios.drill.trainee.trends import BatchState
 from scenarios.spec.drill import Component, ServiceOverview
 from tests.tui.builders import MODES, ui_state, with_fields
@@ -117,6 +117,41 @@ def test_routes_of_an_application_fit_80x24_and_the_affected_ones_are_never_hidd
     assert re.search(r"ROUTES .* rate usual errors p99 usual .* \d more", shown["batch_metrics"])
     assert shown["batch_metrics"].endswith("✖ web → db 0/s 15/s - - 8 ms no response for 9 s")
     assert "ERROR" in shown["log"]
+
+
+def test_growing_queue_is_shown_before_idle_routes(exhausted_pool):
+    idle = [RouteState(f"job{number} → db", 0, 2, None, None, 0.01, "nothing arrives for 9 s") for number in range(12)]
+    queues = (QueueState("emails", "worker", "db", 1234, 2.0), QueueState("exports", "worker", "db", 0))
+    *earlier, last = exhausted_pool.batches
+    last = replace(last, observation=replace(last.observation, routes=tuple(idle), queues=queues))
+    shown = render(replace(exhausted_pool, batches=(*earlier, last)))
+    assert shown["batch_metrics"].endswith("▲ queue emails 1,234 waiting for worker, growing by 2/s")
+
+
+@pytest.mark.parametrize(
+    ("state", "at_s", "card", "chip"),
+    [
+        ("up", 80, "▲ up .* 12 restarts", "▲ db1 12 restarts"),
+        ("down", 80, "✖ DOWN .* 12 restarts", "✖ db1 DOWN, 12 restarts"),
+        pytest.param("up", 100, "▲ up .* 1 error", "▲ db1 1 error", id="the loop has ended"),
+    ],
+)
+def test_restart_loop_comes_before_the_errors_that_it_causes(exhausted_pool, tmp_path, state, at_s, card, chip):
+    node = SimpleNamespace(process=state, pid=7, epoch=0)
+    lab = SimpleNamespace(
+        lab=SimpleNamespace(servers=[SimpleNamespace(name="db1", node="n1")]),
+        nodes={"n1": node},
+        traffic=SimpleNamespace(counts=SimpleNamespace(nodes=[])),
+    )
+    observer = ServerObserver(tmp_path, pytest.fail)
+    for started_s in range(15, 80, 5):
+        node.epoch += 1
+        observer.record_starts(lab, started_s)
+    observer.add_output("db1", ["FATAL: cannot start"], at_s)
+    batch = to_batch(4, BatchState.RUNNING, observer.snapshot(lab, at_s))
+    view = replace(exhausted_pool, batches=(*exhausted_pool.batches[:3], batch), now_s=at_s)
+    assert re.search(card, joined_text(processes.rows(view, CONSOLE, 64, processes.CARD_HEIGHT)))
+    assert chip in joined_text(processes.rows(view, CONSOLE, 80, 2))
 
 
 def test_single_route_leaves_no_empty_rows(exhausted_pool):

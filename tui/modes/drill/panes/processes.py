@@ -45,7 +45,15 @@ class _Group(NamedTuple):
 
     @property
     def widths(self) -> list[int]:
-        return [max(CARD_WIDTH_MIN, cell_len(node.name) + 2) for node in self.nodes]
+        widths = []
+        for node in self.nodes:
+            text_width = max(cell_len(node.name), cell_len(_describe_restart_loop(node)))
+            widths.append(max(CARD_WIDTH_MIN, text_width + 2))
+        return widths
+
+
+def _describe_restart_loop(node: Node) -> str:
+    return next((note.wordings[0] for note in node.notes if isinstance(note, cards.RestartLoop)), "")
 
 
 def list_names(view: DrillView, ui: UiState) -> list[str]:
@@ -228,6 +236,8 @@ def _draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box, *, is_column: 
     for node in nodes:
         symptom = node.role if node.state in ("bad", "dead") else next(iter(node.notes), None)
         longer = f"{texts[node]} {symptom.wordings[-1]}" if symptom else texts[node]
+        if node.state == "dead" and (restarts := _describe_restart_loop(node)):
+            longer += f", {restarts}"
         texts[node] = longer if cell_len(longer) <= len(area.columns) else texts[node]
     shown = [*nodes]
     more: list[str] = []
