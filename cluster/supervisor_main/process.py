@@ -205,6 +205,7 @@ async def _serve(
         executor = CommandExecutor(lab)
         start = partial(_start_built_in_lab, lab)
         secrets: tuple[str, ...] = ()
+        on_release = None
     else:
         with imports_without_gc():  # a built-in lab starts faster without these
             from cluster.user_systems.live.executor import UserNodeExecutor  # noqa: PLC0415
@@ -216,6 +217,7 @@ async def _serve(
         executor = UserNodeExecutor(lab)
         start = partial(lab.start, executor.execute)
         secrets = lab.target.secrets
+        on_release = lab.set_release if lab.target.servers else None
     attach_server = LabAttachServer(
         event_hub,
         on_command=executor.execute,
@@ -223,6 +225,7 @@ async def _serve(
         on_last_operator_left=partial(_end_unless_kept, lab, end),
         on_debug_request=partial(handle_debug_request, lab.nodes, lab.time),
         secrets=secrets,
+        on_release=on_release,
     )
     relay = DebugRelay(lab.nodes, lab.time, attach_server, output_files.write_trace_frame)
     collector = Collector(

@@ -254,6 +254,25 @@ class SubmitCommand(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
     text: str
 
 
+class SetRelease(msgspec.Struct, frozen=True, array_like=True, tag="release"):
+    """Makes a server act as another release of itself, for a drill. With the defaults, it is as its file describes it.
+
+    Attributes:
+        env: Variables that replace those of the file, from the next start on.
+        stand_in: A command that runs in place of the server's own, from the next start on.
+        failing: A pattern for the HTTP requests that the server's proxies answer with 500, from now on.
+    """
+
+    node: NodeId
+    env: dict[str, str] = {}
+    stand_in: tuple[str, ...] = ()
+    failing: str = ""
+
+    @property
+    def changes_start(self) -> bool:
+        return bool(self.env or self.stand_in)
+
+
 class Welcome(msgspec.Struct, frozen=True, array_like=True, tag="welcome"):
     """The first message to an attached client: its name and the current view.
 
@@ -317,6 +336,7 @@ ControlMessage = (
     | HistoryBatch
     | ProcessDelayed
     | SubmitCommand
+    | SetRelease
     | Welcome
     | EventBatch
     | PauseEvents

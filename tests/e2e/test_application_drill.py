@@ -222,7 +222,9 @@ def test_saved_causes_are_proven(runtime, monkeypatch, capsys):
     path = runtime / "shop.toml"
     path.write_text(Path(SHOP).read_text().replace("{dir}", str(Path(SHOP).parent)))
     assert run(["drill", str(path), "--save-causes"]) == 0
-    assert "Saved 5 causes" in capsys.readouterr().out
+    output = capsys.readouterr().out
+    assert "Saved 7 causes" in output
+    assert "Left out bad_setting, because no program gets the address" in output
     assert run(["drill", str(path), "--save-causes"]) == 2
     assert run(["validate", str(path), "--cause", "dead_program"]) == 0
     assert "✓ dead_program: NoResponses paged; the repair works" in capsys.readouterr().out

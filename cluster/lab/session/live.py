@@ -40,6 +40,7 @@ from cluster.telemetry.control import (
     PauseEvents,
     ResumeNodes,
     SetBreakpoints,
+    SetRelease,
     SubmitCommand,
     SubscribeTrace,
     TraceBatch,
@@ -194,6 +195,10 @@ class LiveSession:
     def resume_lab(self, nodes_dropping_message: tuple[NodeId, ...] = ()) -> None:
         """Resume a frozen lab. The given nodes drop the message at which a breakpoint stopped them."""
         self._connection.send(CONTROL, ResumeNodes(nodes_dropping_message))
+
+    def set_release(self, release: SetRelease) -> None:
+        """The lab applies this before any command that is submitted later."""
+        self._connection.send(CONTROL, release)
 
     def pause_events(self) -> None:
         """Pause the event stream, but stay attached."""

@@ -33,6 +33,7 @@ from cluster.telemetry.control import (
     PauseEvents,
     ResumeNodes,
     SetBreakpoints,
+    SetRelease,
     SubmitCommand,
     SubscribeTrace,
     TraceBatch,
@@ -273,6 +274,9 @@ class AttachedClient:
             self._has_set_breakpoints |= isinstance(message, SetBreakpoints)
             self._server.on_debug_request(message)
             return
+        if isinstance(message, SetRelease) and self._server.on_release is not None and not self.observer:
+            self._server.on_release(message)
+            return
         if not isinstance(message, SubmitCommand | Goodbye | PauseEvents):
             raise ProtocolError(f"unexpected {type(message).__name__} from an attached client")
         # The response repeats the command to every client and to the recording.
@@ -333,6 +337,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         on_last_operator_left: May end the lab, and returns whether it does.
         on_debug_request: Handles a debugger's request to set breakpoints or to continue.
         secrets: The values that the lab masks.
+        on_release: Handles a drill's change of a server, if the lab has servers.
     """
 
     def __init__(
@@ -343,6 +348,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         on_last_operator_left: Callable[[], bool],
         on_debug_request: Callable[[SetBreakpoints | ResumeNodes], None],
         secrets: Sequence[str] = (),
+        on_release: Callable[[SetRelease], None] | None = None,
     ) -> None:
         super().__init__(ATTACHED_CLIENTS_MAX)
         self._event_hub = event_hub
@@ -350,6 +356,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         self._on_shutdown_requested = on_shutdown_requested
         self._on_last_operator_left = on_last_operator_left
         self.on_debug_request = on_debug_request
+        self.on_release = on_release
         self.secrets = tuple(map(os.fsencode, secrets))
         self.has_had_operator = False
         event_hub.listen(self._broadcast)

@@ -146,6 +146,18 @@ class RequestReader:
             return self.stop_withholding(now_us)
         return True
 
+    def find_http_request(self) -> Request | None:
+        """Return the HTTP request that the caller is sending, or else the latest one that awaits its response."""
+        if not self._decoder.is_http:
+            return None
+        sent = (exchange.request for exchange in reversed(self._pending.values()))
+        return self._decoder.describe_unfinished() or next(sent, None)
+
+    @property
+    def is_request_due(self) -> bool:
+        """Whether the caller has sent all that it will send of its HTTP request, until it gets a response."""
+        return self._decoder.describe_unfinished() is None or self._decoder.awaits_continue
+
     def _may_lose_unfinished(self) -> bool:
         losses = self._aims.list_losses(self._route.source)
         request = self._decoder.describe_unfinished() if losses else None

@@ -3,12 +3,13 @@
 import asyncio
 import os
 import re
+from collections import Counter
 from collections.abc import Callable
 
 from msgspec.structs import replace
 
 from cluster.clock.lab_clock import LabClock
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.faults.fault_table import FaultTable
 from cluster.lab.supervisor.fleet import Fleet
 from cluster.processes.limits import describe_full_disk
@@ -34,6 +35,7 @@ from cluster.user_systems.protocol import control
 from cluster.user_systems.servers.host_names import explain_unresolved_name
 
 ADAPTER_RESTART_S = 1.0
+_BACKOFF_MAX_US = 4 * SECOND  # longer delays would hide from a trainee that the restarts go on
 
 # allow(prose): the errors of servers that refuse to run as root
 _ROOT_ERROR = re.compile(r'as root\b|"root" execution', re.IGNORECASE)
@@ -90,6 +92,7 @@ class ExitHandler:
         self._disk_exits = DiskExits(fault_table)
         self._started_us: dict[str, Micros] = {}
         self._daemonized: set[str] = set()  # the processes whose latest exit left a daemon behind
+        self._release_exits = Counter[NodeId]()
         self.restarting: set[NodeId] = set()
 
     def record_start(self, process: str, at_us: Micros) -> None:
@@ -151,6 +154,8 @@ class ExitHandler:
             text = f"{program.name} {status}{cause}; restarting it {log}"
             self._report_problem(control.Problem(program.node, control.ProblemKind.WARNING, text))
             self._tasks.create_task(self._restart_adapter(program.node))
+        elif (release := self._launcher.releases.get(exit.process)) and release.changes_start:
+            self._restart_with_backoff(exit.process)  # the drill's release is to blame, and not the program
         elif not self._policy.is_outside_fault(exit):
             text = f"{program.name} {status}{cause} {log}"
             disk_error = self._disk_exits.errors.get(program.node)
@@ -186,11 +191,18 @@ class ExitHandler:
             text += f"; {hint}" if hint else ""
             self._report_problem(control.Problem(exit.process, self._target.crash_kind, text, detail=detail))
         elif action == "restart":
-            self.restarting.add(exit.process)
-            self._tasks.create_task(self._restart_after_exit(exit.process))
+            self._schedule_restart(exit.process, RESTART_DELAY_US)
 
-    async def _restart_after_exit(self, node: NodeId) -> None:
-        await self._clock.sleep(RESTART_DELAY_US)
+    def _restart_with_backoff(self, node: NodeId) -> None:
+        self._release_exits[node] += 1
+        self._schedule_restart(node, min(_BACKOFF_MAX_US, self._release_exits[node] * RESTART_DELAY_US))
+
+    def _schedule_restart(self, node: NodeId, delay_us: Micros) -> None:
+        self.restarting.add(node)
+        self._tasks.create_task(self._restart_after_exit(node, delay_us))
+
+    async def _restart_after_exit(self, node: NodeId, delay_us: Micros) -> None:
+        await self._clock.sleep(delay_us)
         self.restarting.discard(node)
         if not (self._phases.is_aborted or self._fault_table.is_crashed(node)):
             self._launcher.start_node(node, "restarted after its exit")

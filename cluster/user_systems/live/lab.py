@@ -21,7 +21,7 @@ from cluster.lab.supervisor.workload import Workload
 from cluster.processes.owner import ProcessOwner
 from cluster.processes.zygote import Exited, Refused, Report, Started
 from cluster.telemetry import events as e
-from cluster.telemetry.control import HistoryBatch, SetRate
+from cluster.telemetry.control import HistoryBatch, SetRate, SetRelease
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.queries.roster import find_running_leader
@@ -253,6 +253,10 @@ class UserNodeLab(Lab):
             faults = tuple(fault for fault in faults if fault.kind not in ("stop", "crash"))
         self.injector.end(faults, "healed")
         self.tasks.create_task(self._ending.run())
+
+    def set_release(self, release: SetRelease) -> None:
+        self.launcher.releases[release.node] = release
+        self.router.send(control.FailRequests(release.node, release.failing))
 
     async def stop_gracefully(self) -> None:
         self.actions.cancel()

@@ -8,10 +8,12 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from cluster.core.types import NodeId
 from cluster.lab.supervisor.fleet import Launch
 from cluster.lab.supervisor.launcher import ProcessLauncher
+from cluster.telemetry.control import SetRelease
 from cluster.user_systems.programs.target import describe_target, find_volumes
 from cluster.user_systems.protocol.control import LaunchSpec, RouterSpec
 from cluster.user_systems.router.launcher import empty_directory
@@ -26,6 +28,7 @@ class UserNodeLauncher(ProcessLauncher):
         router_socket: The path of the control socket between the supervisor and the router.
         extra_args: What actions have appended to the command of each process.
         held_down: The servers that an action keeps from starting.
+        releases: How a drill has changed each server.
     """
 
     def _register_processes(self) -> None:
@@ -34,6 +37,7 @@ class UserNodeLauncher(ProcessLauncher):
         self.target = describe_target(self._options, self.nodes, self._resources)
         self.extra_args: dict[str, Sequence[str]] = {}
         self.held_down: set[NodeId] = set()
+        self.releases: dict[NodeId, SetRelease] = {}
         self._volumes_dir = find_volumes(self._resources.nodes_dir)
         self._volumes = {each.node: self._volumes_dir / each.node for each in self.target.servers if each.disk_bytes}
         self.log_dir = Path(self._options.log_dir or self._resources.log_dir)
@@ -71,15 +75,20 @@ class UserNodeLauncher(ProcessLauncher):
 
     def _build_program_launch(self, process: str, epoch: int) -> Launch:
         program = self.target.programs[process]
+        command = (*program.command, *map(os.fsencode, self.extra_args.get(process, ())))
+        setup = program.setup
+        if setup is not None and (release := self.releases.get(process)):
+            command = tuple(map(os.fsencode, release.stand_in)) or command
+            setup = replace(setup, env=setup.env | release.env)
         spec = LaunchSpec(
             node=process if program.is_action else program.node,  # an action stays out of the private network
             epoch=epoch,
-            command=(*program.command, *map(os.fsencode, self.extra_args.get(process, ()))),
+            command=command,
             python_path=self._options.python_path,
             data_dir=str(self._volumes.get(program.node) or self._data_dir(program.node)),
             pipes_path=self._pipes_socket,
             process=process,
-            server=program.setup,
+            server=setup,
         )
         return Launch("cluster.user_systems.router.launcher:run", msgspec.msgpack.encode(spec), self.log_path(process))
 

@@ -182,6 +182,13 @@ class ReleaseResponses(msgspec.Struct, frozen=True, array_like=True, tag=True):
     request_id: int
 
 
+class FailRequests(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A request to answer the HTTP requests to `node` that match `pattern` with 500. An empty pattern ends that."""
+
+    node: NodeId
+    pattern: str
+
+
 ToRouter = (
     AwaitCluster
     | SetPlan
@@ -197,6 +204,7 @@ ToRouter = (
     | ArmFault
     | DisarmFaults
     | ReleaseResponses
+    | FailRequests
 )
 
 # ---- router -> supervisor -------------------------------------------------------------------------------------------

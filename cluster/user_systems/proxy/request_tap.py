@@ -3,6 +3,8 @@
 Only the supervisor can signal a process. So the proxy forwards a matching request, reports `FaultTriggered`, and holds
 the connection's responses until the supervisor has confirmed the signal. For a `delay-response`, it holds them until
 the supervisor ends that fault.
+
+A drill's bad release fails some HTTP requests. The proxy answers those itself, and the server never receives them.
 """
 
 import asyncio
@@ -33,6 +35,7 @@ SHAPE_REQUESTS_PER_S_MAX: Final = 200  # so that a polling loop leaves room for 
 _UNANSWERED_MAX: Final = 10_000
 # Some callers close their sending half right after the request, and still wait. To a proxy, that looks like a timeout.
 _HALF_CLOSE_US: Final[Micros] = 200 * MS
+_SERVER_ERROR: Final = b"HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 
 
 class RequestTap:
@@ -42,6 +45,7 @@ class RequestTap:
         logs_clients: Whether to report the requests of outside callers. Before and after the work, those are the setup
             steps and the checks.
         silenced: The `suites`, once a fault has struck. They could send more before the supervisor has killed them.
+        failing: The HTTP requests to each server that get a 500.
     """
 
     def __init__(
@@ -57,6 +61,7 @@ class RequestTap:
         self.log = RequestLog(tally, self._aims, is_recording=True, keeps_values=keeps_values, passwords=passwords)
         self.logs_clients = False
         self.silenced: Container[NodeId] = ()
+        self.failing: dict[NodeId, Pattern] = {}
         self._suites = suites
         self._send = send
         self._held: dict[int, DecodedConnection] = {}  # by the ID of the `ArmFault`
@@ -77,6 +82,10 @@ class RequestTap:
             case control.FaultChanged():
                 self.silenced = self._suites
                 self.log.tally.handle_fault(message.event)
+            case control.FailRequests(pattern=""):
+                self.failing.pop(message.node, None)
+            case control.FailRequests():
+                self.failing[message.node] = Pattern(message.pattern)
 
     def _disarm(self) -> None:
         for aim in list(self._aims.waiting):
@@ -153,6 +162,7 @@ class DecodedConnection(ServerConnection):
         self._unsent_timer: asyncio.TimerHandle | None = None
         self._on_caller_left: Callable[[], None] = lambda: None
         self._delayed_us: Micros = 0
+        self._is_failing = False  # the proxy answers the present request
 
     def watch_caller(self, on_left: Callable[[], None]) -> None:
         """Call `on_left` if the caller stops waiting for the response whose delay begins now."""
@@ -191,10 +201,27 @@ class DecodedConnection(ServerConnection):
             super().on_data(end, data)
         elif not self._admit(data):
             self.reset()
+        elif self._is_failing or self._matches_failing():
+            self._fail_request()
         elif self._reader.is_withholding:
             self._withhold(data)
         else:
             super().on_data(end, self._take_unsent() + data)
+
+    def _matches_failing(self) -> bool:
+        pattern = self._tap.failing.get(self.entrance.route.server)
+        if pattern is None:
+            return False
+        request = self._reader.find_http_request()
+        return request is not None and pattern.matches(Write.from_requests([request], None))
+
+    def _fail_request(self) -> None:
+        """Drop the caller's data. Wait for the end of the request, because closing earlier would reset the caller."""
+        self._is_failing = True
+        if self._reader.is_request_due:
+            super().on_data(self.target_end, _SERVER_ERROR)
+            self.target_end.to_opposite.end()
+            self.pump()
 
     def _withhold(self, data: bytes) -> None:
         if not self._unsent:

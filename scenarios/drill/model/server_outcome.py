@@ -150,12 +150,16 @@ class ApplicationFinding(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ApplicationOutcome(msgspec.Struct, frozen=True, kw_only=True):
-    """The results of an application's own checks, none of which is scored. `unchecked` names those without a result."""
+    """The results of an application's own checks, none of which is scored. `unchecked` names those without a result.
+
+    `simulated` says what faultline did in place of the cause's releases. It is empty before format 12.
+    """
 
     passed: tuple[str, ...] = ()
     findings: tuple[ApplicationFinding, ...] = ()
     unchecked: tuple[str, ...] = ()
     skipped_reason: str = ""
+    simulated: str = ""
 
 
 class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):

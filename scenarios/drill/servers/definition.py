@@ -10,8 +10,9 @@ from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
+from cluster.commands.normalization import match_name
 from cluster.commands.words import did_you_mean
-from cluster.core.errors import EnvironmentFailed
+from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.server_file.errors import ServerFileError
 from cluster.server_file.host import build_search_path
 from cluster.server_file.loading import load_server_file
@@ -38,9 +39,11 @@ from scenarios.drill.servers.loading.causes_file import (
 from scenarios.drill.servers.loading.files import choose_server_file, choose_slug, find_files, require_causes_file
 from scenarios.drill.servers.loading.jobs import add_jobs
 from scenarios.drill.servers.loading.model import NO_SETUP, ServerDrill, Setup
+from scenarios.drill.servers.loading.release_checks import find_order_errors
 from scenarios.drill.servers.loading.requirements import check_precondition, explain_unavailable, find_missing_key
 from scenarios.drill.servers.log_names import APPLICATION
 from scenarios.drill.servers.own.generator import choose_job, generate_causes
+from scenarios.drill.servers.own.release_chooser import ReleaseChooser
 from scenarios.drill.servers.own.server_file import build_defaults, check_causes, check_suitability, equip
 
 
@@ -70,11 +73,24 @@ def load_server_drill(
     own_causes = list_own_causes(causes_path) if file.extends else ()
     runbook = read_runbook(file, causes_path)
     shipped_slug = "" if has_toml_suffix(source) else slug
+    servers = load_server_file(server_path, WORKLOADS, file.param | setup.params)
+    is_generated = not os.path.exists(causes_path)
+    omitted = {}
+    if is_generated and setup.baseline is not None:
+        omitted = ReleaseChooser(servers, setup.baseline, seed).explain_omitted()
+    if name := match_name(cause, omitted) if cause else None:
+        raise UsageError(f"--cause: {name} does not apply to this application, because {omitted[name]}")
     file, requested, family, has_code = parse_request(
-        file, causes_path, seed, cause, family, shipped_slug=shipped_slug, is_new_seed=is_new_seed
+        file,
+        causes_path,
+        seed,
+        cause,
+        family,
+        shipped_slug=shipped_slug,
+        is_new_seed=is_new_seed,
+        is_generated=is_generated,
     )
 
-    servers = load_server_file(server_path, WORKLOADS, file.param | setup.params)
     _check_servers(servers, file, causes_path, is_application=setup.baseline is not None)
     search_path = _build_search_path(servers)
     _require_clients(file, search_path, slug)
@@ -98,7 +114,7 @@ def load_server_drill(
     drill = ServerDrill(
         source, slug, seed, file, cause, lab, search_path, unavailable, family, code, own_causes, runbook, setup
     )
-    return replace(drill, file=mask_texts(file, drill.list_passwords()))
+    return replace(drill, file=mask_texts(file, drill.list_passwords()), omitted=omitted)
 
 
 def _build_lab(
@@ -172,7 +188,10 @@ def _check_servers(servers: ServerFile, file: CausesFile, causes_path: str, *, i
             raise ServerFileError(causes_path, f"jobs.{name}", "a server has this name; choose another")
     if is_application:
         check_suitability(servers)
-        check_causes(file, causes_path)
+        check_causes(file, servers, causes_path)
+    else:
+        for key, reason in find_order_errors(file):
+            raise ServerFileError(causes_path, key, reason)
     for name, cause in file.cause.items():
         for requirement in cause.requires:
             if key := find_missing_key(requirement, servers):

@@ -174,7 +174,14 @@ class ServerDriver:
         self._observer = ServerObserver(log_dir, self._commands.report_write_error, drill.request_log)
         connection = Connection(lab, bench, self._observer, self._monitor, self._add_request)
         self._traffic.connect(connection)
-        self._operations = Operations(lab, drill.servers, self._traffic.commands, self.perform_line, self._log_output)
+        self._operations = Operations(
+            lab,
+            drill.servers,
+            self._traffic.commands,
+            self.perform_line,
+            self._log_output,
+            publish_releases=self._traffic.publish_releases,
+        )
         self._incident = Incident(
             connection,
             self._journal,

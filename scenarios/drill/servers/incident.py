@@ -3,7 +3,7 @@
 import asyncio
 import random
 from collections.abc import Callable, Coroutine
-from contextlib import nullcontext
+from contextlib import ExitStack
 from math import inf
 from typing import Any
 
@@ -107,9 +107,9 @@ class Incident:
         began_s = self.triggered_s = self._journal.now_s()
         self.injection_s = began_s, inf
         self._traffic.begin_injection(began_s)
-        self._leftover_finder = LeftoverFinder(self._lab, self._traffic.deployment, cause.relevant)
+        self._leftover_finder = LeftoverFinder(self._lab, self._traffic.deployments.values(), self.drill)
         await self._run_hidden("inject", cause.inject)
-        self._leftover_finder.excuse_changes()
+        self._leftover_finder.excuse_stopped_servers()
         self._operations.wiped.clear()
         self._spawn(self.recorder.record_injection(has_trainee_acted, self.harm_recorder.record_injection))
         self.injection_s = began_s, self._journal.now_s()
@@ -141,8 +141,9 @@ class Incident:
     async def _run_hidden(self, key: str, script: str) -> None:
         """Run a script of the cause. Withhold the log lines that would reveal the script."""
         self._observer.hidden = self.drill.cause.hide
-        deployment = self._traffic.deployment
-        with nullcontext() if deployment is None else deployment.excuse_changes():
+        with ExitStack() as stack:
+            for deployment in self._traffic.deployments.values():
+                stack.enter_context(deployment.excuse_changes())
             if key == "inject":
                 await self._roll_out_changes()
             result = await self.run_script(script)
@@ -174,7 +175,7 @@ class Incident:
         for text in texts:
             wait_s = rng.uniform(margin, 1 - margin) * share_s
             await asyncio.sleep(wait_s)
-            self._log_change(text)
+            self._make_harmless_change(text)
             await asyncio.sleep(share_s - wait_s)
 
     async def _roll_out_changes(self) -> None:
@@ -187,14 +188,25 @@ class Incident:
                 self.triggered_s = self._journal.now_s()
             self._log_change(text)
             if text in releases:
-                assert self._traffic.deployment is not None
-                self._traffic.deployment.deploy(releases[text])
+                self._traffic.deployments[releases[text].program].deploy(releases[text])
         self._spawn(self._log_later_changes(plan.later))
+        await self._operations.roll_out()
 
     async def _log_later_changes(self, texts: list[str]) -> None:
         for text in texts:
             await asyncio.sleep(CHANGE_GAP_S)
-            self._log_change(text)
+            self._make_harmless_change(text)
+
+    def _make_harmless_change(self, text: str) -> None:
+        for release in self.drill.file.other_releases:
+            if release.change != text:
+                continue
+            deployment = self._traffic.deployments[release.program]
+            if deployment.running != deployment.releases[-1]:
+                return  # it would undo the responder's rollback
+            with deployment.excuse_changes():
+                deployment.deploy(release)
+        self._log_change(text)
 
     # ---- what has changed since the injection
 

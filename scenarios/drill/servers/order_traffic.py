@@ -2,7 +2,7 @@
 
 import asyncio
 import random
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from math import inf
 
@@ -13,7 +13,7 @@ from scenarios.drill.servers.loading.causes_file import INVENTED_ORDERS
 from scenarios.drill.servers.loading.model import ServerDrill
 from scenarios.drill.servers.log_names import APPLICATION
 from scenarios.drill.servers.orders.application import Application
-from scenarios.drill.servers.orders.deployment import Deployment
+from scenarios.drill.servers.orders.deployment import OrderDeployment
 from scenarios.drill.servers.orders.ledger import Ledger
 from scenarios.drill.servers.outcome import measurements
 from scenarios.drill.servers.outcome.final_steps import FinalSteps
@@ -53,8 +53,11 @@ class OrderTraffic:
         self._on_request(request)
 
     @property
-    def deployment(self) -> Deployment:
-        return self._application.deployment
+    def deployments(self) -> Mapping[str, OrderDeployment]:
+        return {APPLICATION: self._application.deployment}
+
+    def publish_releases(self) -> Sequence[str]:
+        return ()  # the application reads its deployment for each request
 
     @property
     def commands(self) -> Mapping[str, ShellCommand]:

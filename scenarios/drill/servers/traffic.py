@@ -5,15 +5,15 @@ application. The alerts, batches and scores see only their `Request`s.
 """
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from cluster.lab.session.commander import LabCommander
     from scenarios.drill.model.server_outcome import Inspection, ServerOutcome
     from scenarios.drill.servers.alerts import ServerAlertMonitor
     from scenarios.drill.servers.observer import ServerObserver
-    from scenarios.drill.servers.orders.deployment import Deployment
     from scenarios.drill.servers.outcome.final_steps import FinalSteps
+    from scenarios.drill.servers.releases import Deployment
     from scenarios.drill.servers.shell.shells import ScriptResult
     from scenarios.drill.servers.workbench import Workbench
 
@@ -100,8 +100,8 @@ class Traffic(Protocol):
     alert: str
 
     @property
-    def deployment(self) -> Deployment | None:
-        """The application's releases and settings, if the drill controls them."""
+    def deployments(self) -> Mapping[str, Deployment[Any]]:
+        """The releases and settings of the application, or of each of its programs, by `Release.program`."""
 
     @property
     def commands(self) -> Mapping[str, ShellCommand]:
@@ -124,6 +124,9 @@ class Traffic(Protocol):
         """The number of writes that a partial restore has left missing, beyond the limit of `loses_writes_s`."""
 
     def connect(self, connection: Connection) -> None: ...
+
+    def publish_releases(self) -> Sequence[str]:
+        """Put the changes of the `deployments` into effect, and return the programs that must restart for them."""
 
     async def run(self) -> None:
         """Report each request, until cancelled."""

@@ -59,7 +59,7 @@ class Workbench:
     def _list_infrastructure(self) -> list[str]:
         names = list_infrastructure(self.drill.servers)
         if self.drill.baseline is not None:
-            return [ROUTES, *names]
+            names.insert(0, ROUTES)
         if not self.drill.file.releases and shutil.which(APPLICATION, path=self.drill.search_path):
             return names  # the file's scripts may mean the user's own program
         return [APPLICATION, *names]

@@ -47,7 +47,7 @@ _CHANGERS = {
 # The arguments with which a program only reads, and those with which it changes something.
 _ARGUMENTS = {
     "app": (
-        r"(status|settings|config|releases|get|help|--help)( .*)?|",
+        r"(status|settings|config|releases|diff|get|help|--help)( .*)?|",
         r"(set|reset|rollback|deploy|\w*start|stop)\b.*",
     ),
     "env": (r"", r"(?!)"),

@@ -3,6 +3,7 @@
 import os
 import shlex
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 lazy import asyncio
@@ -25,7 +26,7 @@ lazy from scenarios.drill.servers.definition import (
 )
 lazy from scenarios.drill.servers.loading.files import find_files, has_causes_file
 lazy from scenarios.drill.servers.loading.model import Setup
-lazy from scenarios.drill.servers.own.baseline import Baseline, RouteUsage, TableUsage
+lazy from scenarios.drill.servers.own.baseline import Baseline, Endpoint, RouteUsage, TableUsage
 lazy from scenarios.drill.servers.own.calls import Route
 lazy from scenarios.drill.servers.own.preparation import prepare_drill
 lazy from scenarios.drill.servers.progress import find_untried_system, load_next_drill
@@ -84,7 +85,7 @@ def choose_server_drill(
 
 
 def _assume_baseline(source: str, setup: Setup) -> Setup:
-    """Return `setup` with a baseline in which the drivers write steadily to every server.
+    """Return `setup` with a baseline in which every program writes steadily to every other server.
 
     It yields every cause that a measured baseline could, so a name that it lacks is certainly wrong.
     """
@@ -93,7 +94,7 @@ def _assume_baseline(source: str, setup: Setup) -> Setup:
     assert nodes.servers is not None
     groups = frozenset(server.group for server in nodes.servers.servers)
     drivers = frozenset(server.group for server in nodes.servers.servers if server.is_driver)
-    routes = [Route(driver, target) for driver in sorted(drivers) for target in sorted(groups)]
+    routes = [Route(caller, target) for caller in sorted(groups) for target in sorted(groups - {caller})]
     usage = RouteUsage(rate=1.0, round_trips_per_s=1.0, gap_s=1.0, latency_s=None, is_steady=True)
     baseline = Baseline(
         drivers=drivers,
@@ -104,6 +105,7 @@ def _assume_baseline(source: str, setup: Setup) -> Setup:
         redirecting_routes=frozenset(),
         background={},
         tables=tuple(TableUsage(route, "orders", has_inserts=True) for route in routes),
+        endpoints=tuple(Endpoint(route, "POST /orders", rate=1.0) for route in routes),
     )
     return replace(setup, baseline=baseline)
 
@@ -134,13 +136,16 @@ def save_causes(source: str, seed: int, params: Sequence[str]) -> None:
     _, path = find_files(source)
     if os.path.exists(path):
         raise UsageError(f"--save-causes: {path} exists already; move it away to generate a new one")
-    drill = prepare_servers(source, params, lambda setup: load_server_drill(source, seed, setup=setup), tries=False)
+    load = partial(load_server_drill, source, seed, is_new_seed=True)
+    drill = prepare_servers(source, params, lambda setup: load(setup=setup), tries=False)
     text = write_causes(source, seed, drill.setup)
     try:
         write_new_file(Path(path), text.encode())
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {path}: {error.strerror}") from None
     print(f"Saved {len(drill.file.cause)} causes in {path}. From now on, the drill uses that file.")
+    for name, reason in drill.omitted.items():
+        print(f"Left out {name}, because {reason}.")
     words = ["faultline", "validate", source]
     for name, value in drill.setup.params.items():
         words += ["--param", f"{name}={mask_passwords(value, drill.list_passwords())}"]

@@ -1,6 +1,7 @@
 """`faultline validate DIR`: report all errors in an incident's spec and modules, or prove a server drill's causes."""
 
 import os
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 lazy import asyncio
@@ -71,8 +72,10 @@ def _prove_causes(
     causes = []
     verdicts: list[bool | None] = []
     lines = []
-    first = prepare_servers(path, params, lambda setup: load_server_drill(path, seed, cause, setup=setup), tries=False)
-    skipped = {} if cause else {name: why for name, why in first.unavailable.items() if name in first.drawn_causes}
+    load = partial(load_server_drill, path, seed, cause, is_new_seed=True)
+    first = prepare_servers(path, params, lambda setup: load(setup=setup), tries=False)
+    unavailable = {name: why for name, why in first.unavailable.items() if name in first.drawn_causes}
+    skipped = {} if cause else unavailable | first.omitted
     for name in [cause] if cause else [name for name in first.drawn_causes if name not in skipped]:
         drill = load_server_drill(path, seed, name, setup=first.setup)
         is_valid: bool | None = True

@@ -108,6 +108,8 @@ def _list_other_findings(log: DrillLog) -> Iterator[tuple[str, str]]:
             yield "needless", leftover.text
     yield from _list_inspection_findings(log.servers)
     if log.servers.application is not None:
+        if log.servers.application.simulated:
+            yield "simulated", log.servers.application.simulated
         yield from _list_application_findings(log.servers.application, log.servers)
 
 

@@ -155,6 +155,8 @@ def _list_clean_findings(outcome: ServerOutcome) -> Iterator[Statement]:
 
 
 def _list_application_findings(outcome: ApplicationOutcome, whole: ServerOutcome) -> Iterator[Statement]:
+    if outcome.simulated:
+        yield Statement(outcome.simulated, "text")
     for finding in outcome.findings:
         text = repairs.describe_finding(finding, whole)
         yield (

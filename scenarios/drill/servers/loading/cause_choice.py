@@ -27,6 +27,7 @@ _CODE: Final = re.compile(r"([1-9][0-9]{0,3})-[0-9a-f]{6}")
 _SEEDED_CAUSE_COUNTS: Final = {"postgres-drill": 10, "redis-drill": 8, "etcd-drill": 8, "patroni-drill": 5}
 # The numbers in 0.8.0, where they have grown since. A given seed with `--family` or `--cause` sees only those causes.
 _CODED_CAUSE_COUNTS: Final = {"postgres-drill": 16}
+_NEWER_FAMILIES: Final = ("releases",)  # of the generated causes, which 0.11.0 lacked; they come last in the file
 _SEEDED_WRONG_COUNT: Final = 7  # a seed without a code builds its menu from a sample of this many wrong diagnoses
 _RESTORE_SEEDS: Final = range(71_000, 75_000)
 _RESTORES: Final = {"postgres-drill": "deleted_rows", "redis-drill": "damaged_aof", "etcd-drill": "lost_majority"}
@@ -48,11 +49,19 @@ class CauseRequest(NamedTuple):
 
 
 def parse_request(
-    file: CausesFile, path: str, seed: int, cause: str, family: str, *, shipped_slug: str, is_new_seed: bool
+    file: CausesFile,
+    path: str,
+    seed: int,
+    cause: str,
+    family: str,
+    *,
+    shipped_slug: str,
+    is_new_seed: bool,
+    is_generated: bool,
 ) -> CauseRequest:
     """Match `--cause` and `--family` against the causes file at `path`. Raise `UsageError` if they do not fit it.
 
-    `shipped_slug` is empty for a user's own files, where a seed sees every cause.
+    `shipped_slug` is empty for a user's own files, where a seed sees every cause, unless the file `is_generated`.
     """
     family = _match_family(family, file)
     name = _match_cause(cause, file, seed, path)
@@ -61,10 +70,12 @@ def parse_request(
 
     seeded = list(file.cause)[: _SEEDED_CAUSE_COUNTS.get(shipped_slug)]
     coded = list(file.cause)[: _CODED_CAUSE_COUNTS.get(shipped_slug)]
+    if is_generated:
+        seeded = coded = [name for name, each in file.cause.items() if each.family not in _NEWER_FAMILIES]
     has_code = True
     if code := _CODE.fullmatch(cause):
         count = int(code[1])
-    elif is_new_seed or name not in ("", *coded):
+    elif is_new_seed or name not in ("", *coded) or (is_generated and family in _NEWER_FAMILIES):
         count = len(file.cause)
     elif family or name not in ("", *seeded):
         count = len(coded)

@@ -27,7 +27,8 @@ from scenarios.drill.servers.loading.extension import extend_document
 from scenarios.drill.servers.loading.requirements import Requirement
 from scenarios.drill.servers.loading.systems import SYSTEMS, find_shipped_files, normalize_system
 from scenarios.drill.servers.operation_usages import USAGES
-from scenarios.drill.servers.orders.deployment import FIRST_RELEASE, SETTINGS, Release, parse_settings
+from scenarios.drill.servers.orders.deployment import SETTINGS
+from scenarios.drill.servers.releases import FIRST_RELEASE, VARIABLE, Release
 from scenarios.spec.causes import RANDOM_CAUSE
 
 INVENTED_ORDERS = "invented_orders"  # the health check that `orders.list` adds
@@ -37,7 +38,6 @@ SETTINGS_LISTING = "settings.list"
 PRIMARY = "primary"  # in `relevant`, it allows a failover
 _IDENTIFIER = re.compile(r"[a-z][a-z0-9_]{1,39}")
 _JOB_NAME = re.compile(r"[a-z][a-z0-9_-]{0,23}")
-_VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _FILE_NAME = re.compile(r"\.?[A-Za-z0-9][A-Za-z0-9_.-]{0,60}")
 _BAD_VALUE = re.compile(r"[A-Za-z0-9_.-]{1,60}")
 _SCRIPTS_MAX = 16  # of health checks, of probes, and of listings; they run concurrently
@@ -56,7 +56,7 @@ _TEXT_KEYS = (
 # All texts for the trainee, except `detail`, with which an answer is compared.
 _SHOWN_KEYS = {
     *_TEXT_KEYS,
-    *("service", "summary", "question", "other_diagnoses", "other_changes", "notes", "notice", "problem"),
+    *("service", "summary", "question", "other_diagnoses", "other_changes", "notes", "changes", "notice", "problem"),
 } - {"detail"}
 
 
@@ -158,6 +158,7 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     other_diagnoses: tuple[str, ...] = ()
     other_changes: tuple[str, ...] = ()
     releases: tuple[Release, ...] = ()
+    other_releases: tuple[Release, ...] = ()
     vary: dict[str, tuple[str, ...]] = {}
     param: dict[str, str] = {}
     jobs: dict[str, str] = {}
@@ -174,6 +175,13 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def families(self) -> list[str]:
         return sorted({cause.family for cause in self.cause.values() if cause.family})
+
+    def list_releases(self) -> Iterator[tuple[str, Release]]:
+        """Yield every release with its key."""
+        lists = {"releases": self.releases, "other_releases": self.other_releases}
+        lists |= {f"cause.{name}.releases": cause.releases for name, cause in self.cause.items()}
+        for key, releases in lists.items():
+            yield from ((f"{key}[{index}]", release) for index, release in enumerate(releases))
 
     def list_family(self, family: str) -> list[str]:
         """Return the names of the causes in `family`, or of all causes if it is empty."""
@@ -273,7 +281,7 @@ def _find_errors(file: CausesFile) -> Iterator[tuple[str, str]]:
     if not file.cause:
         yield "cause", "expected at least one [cause.NAME] table"
     shell = file.shell
-    patterns = {"env": _VARIABLE, "python_modules": _VARIABLE, "file": _FILE_NAME, "command": _FILE_NAME}
+    patterns = {"env": VARIABLE, "python_modules": VARIABLE, "file": _FILE_NAME, "command": _FILE_NAME}
     for table, pattern in patterns.items():
         for name in getattr(shell, table):
             if not pattern.fullmatch(name):
@@ -284,7 +292,8 @@ def _find_errors(file: CausesFile) -> Iterator[tuple[str, str]]:
         if not _JOB_NAME.fullmatch(name) or RESERVED_SERVER_NAME.fullmatch(name):
             yield "jobs", f"{quote(name)} is not a valid name; expected a word such as reports, in lower case"
     yield from _find_check_errors(file)
-    yield from _find_release_errors(file.releases, ())
+    yield from _find_release_errors("releases", file.releases, ())
+    yield from _find_release_errors("other_releases", file.other_releases, file.releases or [FIRST_RELEASE])
     for name, cause in file.cause.items():
         if not _IDENTIFIER.fullmatch(name) or name == RANDOM_CAUSE:
             yield f"cause.{name}", "expected a name such as full_disk, of 2 to 40 characters in lower case"
@@ -317,7 +326,9 @@ def _find_cause_errors(cause: ServerCause, file: CausesFile) -> Iterator[tuple[s
     for name in cause.waives:
         if name not in (*file.health, INVENTED_ORDERS):
             yield "waives", f"no [health] table is named {quote(name)}{did_you_mean(name, file.health)}"
-    yield from _find_release_errors(cause.releases, file.releases or [FIRST_RELEASE])
+    yield from _find_release_errors(
+        "releases", cause.releases, (*(file.releases or [FIRST_RELEASE]), *file.other_releases)
+    )
     for key in ("diagnosis", *([] if cause.releases else ["inject"]), *([] if cause.trial else ["check"]), "repair"):
         if not "".join(getattr(cause, key)).strip():
             yield key, "the value is empty or missing"
@@ -343,16 +354,21 @@ def _find_judging_errors(cause: ServerCause, file: CausesFile) -> Iterator[tuple
     if cause.trial is not None:
         yield from _find_empty_values("trial", cause.trial)
         yield from _find_unknown_placeholder("trial.trigger", cause.trial.trigger)
-    known = (*SETTINGS, PRIMARY, *(release.version for release in (*file.releases, *cause.releases)))
+    variables = [name for release in cause.releases for name in (*release.settings, *release.replace)]
+    versions = [release.version for release in (*file.releases, *cause.releases)]
+    known = dict.fromkeys((*SETTINGS, *variables, PRIMARY, *versions))
     for name in cause.relevant or ():
         if name not in known:
             yield "relevant", f"unknown name {quote(name)}; choose from {', '.join(known)}"
 
 
-def _find_release_errors(releases: Sequence[Release], earlier: Sequence[Release]) -> Iterator[tuple[str, str]]:
+def _find_release_errors(
+    name: str, releases: Sequence[Release], earlier: Sequence[Release]
+) -> Iterator[tuple[str, str]]:
+    """Find the errors that do not depend on the application. `release_checks` finds the others."""
     versions = {release.version.lower() for release in earlier}
     for index, release in enumerate(releases):
-        key = f"releases[{index}]"
+        key = f"{name}[{index}]"
         if not _FILE_NAME.fullmatch(release.version) or release.version.lower() in versions:
             yield f"{key}.version", f"expected a new version, such as 5.13, not {quote(release.version)}"
         versions.add(release.version.lower())
@@ -361,10 +377,7 @@ def _find_release_errors(releases: Sequence[Release], earlier: Sequence[Release]
         if release.new_field and not _BAD_VALUE.fullmatch(release.new_field):
             yield f"{key}.new_field", "expected one word"
         yield from _find_unknown_placeholder(f"{key}.notes", release.notes)
-        try:
-            parse_settings(release.settings)
-        except UsageError as error:
-            yield f"{key}.settings", str(error)
+        yield from _find_unknown_placeholder(f"{key}.changes", release.changes)
 
 
 def _find_empty_values(key: str, table: msgspec.Struct) -> Iterator[tuple[str, str]]:

@@ -48,6 +48,7 @@ class ServerDrill(msgspec.Struct, frozen=True):
         code: Empty if the drill is the one that its seed had in 0.7.0.
         own_causes: If the file extends a shipped drill, the causes that it defines itself.
         runbook: The text of the file's runbook, or "".
+        omitted: Why a cause was not generated for this application, by the cause's name.
     """
 
     source: str
@@ -63,6 +64,7 @@ class ServerDrill(msgspec.Struct, frozen=True):
     own_causes: tuple[str, ...] = ()
     runbook: str = ""
     setup: Setup = NO_SETUP
+    omitted: dict[str, str] = {}
 
     @property
     def baseline(self) -> Baseline | None:

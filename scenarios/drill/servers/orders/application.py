@@ -15,9 +15,10 @@ from typing import Final, NamedTuple
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND
 from cluster.lab.session.commander import LabCommander
-from scenarios.drill.servers.orders.deployment import TIMEOUT_MAX_MS, Deployment, Release
+from scenarios.drill.servers.orders.deployment import TIMEOUT_MAX_MS, OrderDeployment
 from scenarios.drill.servers.orders.ledger import Ledger
 from scenarios.drill.servers.orders.pool import Pool
+from scenarios.drill.servers.releases import Release
 from scenarios.drill.servers.traffic import FAILED_SHARE_MAX, LATENCY_MAX_S, Request
 
 OBJECTIVE: Final = (
@@ -77,7 +78,7 @@ class Application:
         self._order_numbers = count(_FIRST_ORDER)
         self._in_progress: dict[asyncio.Task[None], Request] = {}
         self.audit_errors: dict[int, str] = {}
-        self.deployment = Deployment(releases)
+        self.deployment = OrderDeployment(releases)
         self._pool = Pool(self.deployment.settings["pool"])
         self.load = Load(0, 0, 0, self._pool.size)
         self.is_up = True

@@ -1,14 +1,8 @@
-"""The releases and settings of a server drill's application.
+"""The settings of faultline's own application, and what its releases do to the orders."""
 
-A release builds on the one before it. A setting's value comes from `app set`, or else from the running release.
-"""
-
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Mapping, Sequence
 from math import inf
 from typing import Final, NamedTuple
-
-import msgspec
 
 from cluster.commands.normalization import match_name
 from cluster.commands.quantities import parse_duration
@@ -16,6 +10,8 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS
 from cluster.server_file.errors import quote
+from scenarios.drill.servers.log_names import APPLICATION
+from scenarios.drill.servers.releases import Deployment, Release
 
 TIMEOUT_MAX_MS: Final = 1_000  # the lab's clients give up after this long
 _SWITCH_VALUES: Final = {"on": 1, "true": 1, "yes": 1, "1": 1, "off": 0, "false": 0, "no": 0, "0": 0}
@@ -60,29 +56,6 @@ _SAFE_RANGES: Final = {
 }
 
 
-class Release(msgspec.Struct, frozen=True, kw_only=True):
-    """An entry of `releases` in a causes file.
-
-    Attributes:
-        bad_value: What the release writes instead of each order's value. With "", it fixes that bug.
-        new_field: A word that this release and later ones add to each order's value. Such an order is valid.
-    """
-
-    version: str
-    notes: str
-    settings: dict[str, str] = {}
-    bad_value: str | None = None
-    new_field: str = ""
-
-    @property
-    def change(self) -> str:
-        """The entry in CHANGES."""
-        return f"deploy app {self.version}: {self.notes}"
-
-
-FIRST_RELEASE: Final = Release(version="1.0", notes="first release")  # of a causes file that lists none
-
-
 def match_setting(name: str) -> str:
     if (known := match_name(name, list(SETTINGS))) is None:
         suggestion = did_you_mean(name, SETTINGS)
@@ -104,78 +77,35 @@ def parse_settings(texts: Mapping[str, str]) -> dict[str, int]:
     return values
 
 
-class Deployment:
-    """The running release and its settings. `on_change` receives a log line after each change.
-
-    Attributes:
-        releases: Those that were ever deployed, the oldest first.
-        released_settings: The settings without those from `app set`.
-        sources: Where each setting's value comes from.
-    """
+class OrderDeployment(Deployment[int]):
+    """Switches between releases without failing a request."""
 
     def __init__(self, releases: Sequence[Release] = ()) -> None:
-        self.releases = list(releases) or [FIRST_RELEASE]
-        self.running = self.releases[-1]
-        self.on_change: Callable[[str], None] = lambda line: None
-        self._overrides: dict[str, int] = {}
-        self._resolve()
-        self._inherited = dict(self.settings)
+        super().__init__(APPLICATION, {name: setting.default for name, setting in SETTINGS.items()}, releases)
 
-    def _resolve(self) -> None:
-        self.settings: dict[str, int] = {name: setting.default for name, setting in SETTINGS.items()}
-        self.sources = dict.fromkeys(SETTINGS, "default")
-        self.bad_value = self.value_suffix = ""
-        for release in self.releases[: self.releases.index(self.running) + 1]:
-            values = parse_settings(release.settings)
-            self.settings |= values
-            self.sources |= dict.fromkeys(values, f"release {release.version}")
-            if release.bad_value is not None:
-                self.bad_value = release.bad_value
-            if release.new_field:
-                self.value_suffix += f"+{release.new_field}"
-        self.released_settings = dict(self.settings)
-        self.settings |= self._overrides
-        self.sources |= dict.fromkeys(self._overrides, "app set")
+    def match_setting(self, name: str) -> str:
+        return match_setting(name)
 
-    def _apply(self, event: str) -> str:
-        before = self.settings
-        self._resolve()
-        changes = [
-            f"{name} {SETTINGS[name].format(before[name])} -> {SETTINGS[name].format(value)}"
-            for name, value in self.settings.items()
-            if value != before[name]
-        ]
-        line = f"{event}: {', '.join(changes) or 'no setting changed'}"
-        self.on_change(line)
-        return line
+    def parse_settings(self, texts: Mapping[str, str]) -> dict[str, int]:
+        return parse_settings(texts)
 
-    def deploy(self, release: Release) -> str:
-        """Switch to a release without failing a request, and return the log line."""
-        if release not in self.releases:
-            self.releases.append(release)
-        previous, self.running = self.running, release
-        return self._apply(f"deployed {release.version} in place of {previous.version}")
+    def format_value(self, name: str, value: int | None) -> str:
+        assert value is not None, "every setting has a default"
+        return SETTINGS[name].format(value)
 
-    def override(self, values: Mapping[str, int]) -> str:
-        self._overrides |= values
-        return self._apply("configured")
+    @property
+    def bad_value(self) -> str:
+        values = (release.bad_value for release in reversed(self.active_releases))
+        return next((value for value in values if value is not None), "")
 
-    def reset(self, names: Sequence[str]) -> str:
-        for name in names:
-            self._overrides.pop(name, None)
-        return self._apply("configured")
-
-    @contextmanager
-    def excuse_changes(self) -> Iterator[None]:
-        """Attribute the changes during the block to the cause, and not to the responder."""
-        before = self.settings
-        yield
-        self._inherited |= {name: value for name, value in self.settings.items() if value != before[name]}
+    @property
+    def value_suffix(self) -> str:
+        return "".join(f"+{release.new_field}" for release in self.active_releases if release.new_field)
 
     def find_weakened(self) -> str:
         """Describe an unsafe setting that is worse than the cause left it. Return "" if there is none."""
         for name, (lowest, highest, risk) in _SAFE_RANGES.items():
-            inherited = self._inherited[name]
+            inherited = self.inherited_settings[name]
             if not min(lowest, inherited) <= self.settings[name] <= max(highest, inherited):
                 return f"{name} is now {SETTINGS[name].format(self.settings[name])}, so {risk}"
         return ""

@@ -1,71 +1,79 @@
 """Finds what the trainee has left changed in the application and the servers' roles, and which changes were needless.
 
-Invariant: only a cause with a `relevant` list can charge, and only for a release, an app setting or the primary.
+Invariant: only a release, a setting or the primary can be charged for, and only if the causes file declares it
+needless, by its `other_releases` or by a cause's `relevant` list.
 """
 
 from collections.abc import Collection, Iterator
+from typing import Any
 
 from cluster.lab.session.commander import LabCommander
 from cluster.telemetry.queries.roster import find_running_leader
 from cluster.text.phrases import join_words
 from scenarios.drill.model.server_outcome import Leftover
 from scenarios.drill.servers.loading.causes_file import PRIMARY
-from scenarios.drill.servers.orders.deployment import SETTINGS, Deployment
+from scenarios.drill.servers.loading.model import ServerDrill
+from scenarios.drill.servers.releases import Deployment
 
 
 class LeftoverFinder:
     """Compares the end of a drill with its start. Create it just before the injection."""
 
-    def __init__(self, lab: LabCommander, deployment: Deployment | None, relevant: Collection[str] | None) -> None:
+    def __init__(self, lab: LabCommander, deployments: Collection[Deployment[Any]], drill: ServerDrill) -> None:
         self._lab = lab
-        self._is_application = deployment is None
-        self._deployment = deployment or Deployment(())  # a team's own application has none that could change
-        self._relevant = relevant
+        self._is_application = drill.baseline is not None
+        self._deployments = deployments
+        self._relevant = drill.cause.relevant
+        self._harmless = {release.version for release in drill.file.other_releases}
         self._primary = find_running_leader(lab.view)
-        self.excuse_changes()
+        self.excuse_stopped_servers()
 
-    def excuse_changes(self) -> None:
-        """Attribute the application's present state, and the servers that are down, to the cause."""
-        self._release = self._deployment.running
-        self._settings = self._deployment.settings
+    def excuse_stopped_servers(self) -> None:
+        """Attribute the servers that are down to the cause."""
         self._down = self._list_down()
 
     def find(self, wiped: Collection[str], *, was_disturbed: bool) -> list[Leftover]:
         """List the changes. `was_disturbed` says that something other than the trainee may have moved the primary."""
+        leftovers: list[Leftover] = []
+        for deployment in self._deployments:
+            leftovers += self._compare_releases(deployment)
+            leftovers += self._compare_settings(deployment)
         return [
-            *self._compare_releases(),
-            *self._compare_settings(),
+            *leftovers,
             *self._compare_primaries(was_disturbed=was_disturbed),
             *(Leftover("server", f"{name} was wiped") for name in sorted(wiped)),
             *(Leftover("server", f"{name} is still stopped") for name in sorted(self._list_down() - self._down)),
         ]
 
     def _is_needless(self, name: str) -> bool:
-        return self._relevant is not None and name not in self._relevant
+        return name in self._harmless or (self._relevant is not None and name not in self._relevant)
 
-    def _compare_releases(self) -> Iterator[Leftover]:
-        versions = [release.version for release in self._deployment.releases]
-        running, latest = (versions.index(release.version) for release in (self._deployment.running, self._release))
-        undone = versions[running + 1 : latest + 1]
+    def _compare_releases(self, deployment: Deployment[Any]) -> Iterator[Leftover]:
+        running = deployment.releases.index(deployment.running)
+        latest = deployment.releases.index(deployment.inherited_release)
+        undone = [release.version for release in deployment.releases[running + 1 : latest + 1]]
         # A release builds on the one before it, so those after a guilty one have to go with it.
         count = next((index for index, version in enumerate(undone) if not self._is_needless(version)), len(undone))
         if innocent := undone[:count]:
             verbs = "was innocent, and is" if len(innocent) == 1 else "were innocent, and are"
-            yield Leftover("release", f"app {join_words(innocent)} {verbs} still rolled back", is_charged=True)
+            text = f"{deployment.name} {join_words(innocent)} {verbs} still rolled back"
+            yield Leftover("release", text, is_charged=True)
         if others := undone[count:]:
-            yield Leftover("release", f"app {join_words(others)} {'is' if len(others) == 1 else 'are'} rolled back")
+            verb = "is" if len(others) == 1 else "are"
+            yield Leftover("release", f"{deployment.name} {join_words(others)} {verb} rolled back")
 
-    def _compare_settings(self) -> Iterator[Leftover]:
-        deployment = self._deployment
-        changed = {
-            name: f"{name} {SETTINGS[name].format(value)} (was {SETTINGS[name].format(self._settings[name])})"
-            for name, value in deployment.settings.items()
-            if value not in (self._settings[name], deployment.released_settings[name])
-        }
+    def _compare_settings(self, deployment: Deployment[Any]) -> Iterator[Leftover]:
+        changed = {}
+        for name, value in deployment.settings.items():
+            inherited = deployment.inherited_settings.get(name)
+            if value not in (inherited, deployment.released_settings.get(name)):
+                was = deployment.format_value(name, inherited)
+                changed[name] = f"{name} {deployment.format_value(name, value)} (was {was})"
         if needless := [text for name, text in changed.items() if self._is_needless(name)]:
-            yield Leftover("setting", f"app still has {join_words(needless)}, unrelated to the cause", is_charged=True)
+            text = f"{deployment.name} still has {join_words(needless)}, unrelated to the cause"
+            yield Leftover("setting", text, is_charged=True)
         if others := [text for name, text in changed.items() if not self._is_needless(name)]:
-            yield Leftover("setting", f"app has {join_words(others)}")
+            yield Leftover("setting", f"{deployment.name} has {join_words(others)}")
 
     def _compare_primaries(self, *, was_disturbed: bool) -> Iterator[Leftover]:
         assert self._lab.view.lab is not None

@@ -5,7 +5,7 @@
 3. Without a causes file, `generator` fills the templates in `causes/` from that baseline. `preparation` tries the
    drawn cause at once, and draws another if it does not page.
 4. The drill itself starts on new servers. `traffic` turns the calls into requests, alerts and log lines.
-   `queue_meter` samples the depth of the baseline's `queues`.
+   `queue_meter` samples the depth of the baseline's `queues`, and `deployments` gives the programs releases.
 5. At the end, `checks` runs the application's own checks. What they find is not held against the trainee, and
    neither is a failure that also occurs in the fault-free `servers.control`.
 

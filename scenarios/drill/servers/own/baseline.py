@@ -83,6 +83,12 @@ class Baseline(msgspec.Struct, frozen=True, kw_only=True):
         return {route: usage for route, usage in self.routes.items() if route.caller in self.drivers}
 
     @property
+    def watched_routes(self) -> list[Route]:
+        """The steady routes whose failure an alert would notice."""
+        watched = self.customer_path | {kind.route.caller for kind in self.background}
+        return sorted(route for route, usage in self.routes.items() if usage.is_steady and route.caller in watched)
+
+    @property
     def customer_rate(self) -> float:
         return sum(usage.rate for usage in self.customer_routes.values())
 

@@ -16,9 +16,10 @@ from pathlib import Path
 from cluster.server_file.model import ServerFile
 from scenarios.drill.servers.own.baseline import Baseline
 from scenarios.drill.servers.own.calls import Kind, Route
+from scenarios.drill.servers.own.release_chooser import ReleaseChooser, Slots
 from scenarios.drill.servers.own.server_file import list_presets
 
-_TEMPLATES = ("network", "programs", "postgres", "redis")
+_TEMPLATES = ("network", "programs", "postgres", "redis", "releases")
 _SLOT = re.compile(r"<([a-z_]+)>")
 _CAUSE_START = re.compile(r"^(?=\[cause\.\w+\]$)", re.MULTILINE)
 _PLAIN_TABLE = re.compile(r"[a-z_][a-z0-9_]*(\.[a-z_][a-z0-9_]*)?")  # any other name would need quoting in each script
@@ -38,8 +39,6 @@ _END_SESSIONS = (
     "psql -c \"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name ~ '^<client>[0-9]*$'\""
 )
 
-Slots = dict[str, str]
-
 
 def choose_job(file: ServerFile) -> str:
     """Return the name of the job that some causes need, or "" if the application has no database for it."""
@@ -53,16 +52,23 @@ def generate_causes(file: ServerFile, baseline: Baseline, seed: int) -> str:
     chooser = _Chooser(file, baseline, seed)
     slots = {"job": job} if (job := choose_job(file)) else {}
     slots |= chooser.choose_routes() | chooser.choose_programs() | chooser.choose_postgres() | chooser.choose_redis()
+    release_chooser = ReleaseChooser(file, baseline, seed)
+    slots |= release_chooser.choose()
     causes = []
     for name in _TEMPLATES:
         _, *templates = _CAUSE_START.split(_read_template(name))
         causes += [_fill(template, slots) for template in templates if set(_SLOT.findall(template)) <= slots.keys()]
     # The other causes' changes are the harmless ones, so that no entry of CHANGES stands out.
-    changes = [cause["change"] for cause in tomllib.loads("".join(causes)).get("cause", {}).values()]
+    tables = tomllib.loads("".join(causes)).get("cause", {}).values()
+    changes = [cause["change"] for cause in tables if "releases" not in cause]
     lines = "".join(f"  {json.dumps(change)},\n" for change in changes)
     header = _fill(_read_template("header"), {"changes": lines})
     jobs = _fill(_read_template("job"), slots) if job else ""
-    return "\n".join(part.strip() + "\n" for part in (header, jobs, *causes) if part)
+    releases = _fill(_read_template("other_releases"), slots) if "history" in slots else ""
+    omitted = "".join(
+        f"# {name} is left out, because {why}.\n" for name, why in release_chooser.explain_omitted().items()
+    )
+    return "\n".join(part.strip() + "\n" for part in (header, releases, jobs, *causes, omitted) if part)
 
 
 def _read_template(name: str) -> str:
@@ -89,10 +95,7 @@ class _Chooser:
         self._file = file
         self._baseline = baseline
         self._seed = seed
-        watched = baseline.customer_path | {kind.route.caller for kind in baseline.background}
-        self._routes = sorted(
-            route for route, usage in baseline.routes.items() if usage.is_steady and route.caller in watched
-        )
+        self._routes = baseline.watched_routes
 
     def _draw(self, slot: str) -> random.Random:
         return random.Random(f"{self._seed}/{slot}")

@@ -29,7 +29,9 @@ from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.own.baseline import Baseline, describe_slow_responses, measure_baseline
 from scenarios.drill.servers.own.calls import Call, CallLog
 from scenarios.drill.servers.own.exits import describe_failed_program
+from scenarios.drill.servers.own.route_meter import WINDOW_S
 from scenarios.drill.servers.own.traffic import DriverTraffic
+from scenarios.drill.servers.releases import Release
 from scenarios.drill.servers.shell import shells
 from scenarios.drill.servers.shell.operations import Operations
 from scenarios.drill.servers.traffic import FAILED_SHARE_MAX, Connection, Request
@@ -181,6 +183,9 @@ class _Rehearsal:
         self._succeeded_s = 0.0
         observer = ServerObserver(self._workbench.folder / "home/logs", lambda error: None, drill.request_log)
         self._traffic.connect(Connection(lab, self._workbench, observer, self._monitor, self._add_request))
+        self._operations = Operations(
+            lab, drill.servers, self._traffic.commands, lambda line: "", publish_releases=self._traffic.publish_releases
+        )
 
     def _add_request(self, request: Request) -> None:
         self._monitor.add(request)
@@ -196,8 +201,8 @@ class _Rehearsal:
 
     async def choose(self, load: Loader) -> ServerDrill:
         drill = self._drill
-        operations = Operations(self._lab, drill.servers, self._traffic.commands, lambda line: "")
-        async with shells.serve_shells(self._workbench.run_dir, None, operations), asyncio.TaskGroup() as tasks:
+        serving = shells.serve_shells(self._workbench.run_dir, None, self._operations)
+        async with serving, asyncio.TaskGroup() as tasks:
             watcher = tasks.create_task(self._traffic.run())
             while reason := await self._try(drill.cause_name):
                 drill = load(replace(drill.setup, unpaged=drill.setup.unpaged | {drill.cause_name: reason}))
@@ -213,6 +218,7 @@ class _Rehearsal:
             raise EnvironmentFailed(
                 "the application keeps failing without an outage; is the host overloaded?"
             ) from None
+        await self._deploy(cause.releases)
         result = await self._workbench.run_script(f"{cause.prepare}\n{cause.inject}")
         if not result.exit_code:
             with suppress(TimeoutError):
@@ -224,3 +230,10 @@ class _Rehearsal:
             await self._workbench.run_script(f": >data/{job}/{TASK_FILE}; start {job}")
         self._failed_s = time.monotonic()
         return result.finding or f"it caused no page within {PAGE_TIMEOUT_S:g} s"
+
+    async def _deploy(self, releases: Sequence[Release]) -> None:
+        for release in releases:
+            self._traffic.deployments[release.program].deploy(release)
+        await self._operations.roll_out()
+        if any(release.replace for release in releases):
+            await asyncio.sleep(WINDOW_S)  # the restart alone can page, even if the program ignores the variable

@@ -1,7 +1,7 @@
 """Checks that an application's server file suits a drill, and adds what the trainee needs. The file is not edited."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Any
 
 from msgspec.structs import replace
@@ -12,6 +12,7 @@ from cluster.server_file.errors import ServerFileError
 from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.presets import PRESETS
 from scenarios.drill.servers.loading.causes_file import CausesFile
+from scenarios.drill.servers.loading.release_checks import NEEDS_ORDERS, find_program_errors
 from scenarios.drill.servers.log_names import REQUEST_LOG
 from scenarios.drill.servers.outcome.measurements import ALERT_LOG, CHANGE_LOG, SHELL_LOG
 from scenarios.drill.servers.own.checks import WITHIN_MAX_S
@@ -34,6 +35,12 @@ def list_presets(file: ServerFile, preset: str) -> list[Server]:
     return [server for server in file.servers if server.url == PRESETS[preset].url]
 
 
+def list_deployable(file: ServerFile, jobs: Collection[str] = ()) -> list[str]:
+    """Return the tables of the team's own programs, which can have releases."""
+    servers = (server for server in file.servers if not (server.is_driver or server.url or server.name in jobs))
+    return list(dict.fromkeys(server.group for server in servers))
+
+
 def check_suitability(file: ServerFile) -> None:
     """Raise `UsageError`, with the remedy, if the application cannot have a drill."""
     drivers = [server for server in file.servers if server.is_driver]
@@ -48,16 +55,18 @@ def check_suitability(file: ServerFile) -> None:
             raise ServerFileError(file.path, server.table, "a log of the drill has this name; choose another")
 
 
-def check_causes(file: CausesFile, path: str) -> None:
+def check_causes(file: CausesFile, servers: ServerFile, path: str) -> None:
     for key in _list_order_keys(file):
-        raise ServerFileError(path, key, "this key needs the drill's own application, and not your drivers; remove it")
+        raise ServerFileError(path, key, NEEDS_ORDERS)
+    for key, reason in find_program_errors(file, servers, list_deployable(servers)):
+        raise ServerFileError(path, key, reason)
 
 
 def _list_order_keys(file: CausesFile) -> Iterator[str]:
-    is_used = {"releases": file.releases, "failover": file.failover, "orders": file.orders != CausesFile().orders}
+    is_used = {"failover": file.failover, "orders": file.orders != CausesFile().orders}
     yield from (key for key, value in is_used.items() if value)
     for name, cause in file.cause.items():
-        for key in ("releases", "loses_writes_s", "needs_all_orders"):
+        for key in ("loses_writes_s", "needs_all_orders"):
             if getattr(cause, key):
                 yield f"cause.{name}.{key}"
 

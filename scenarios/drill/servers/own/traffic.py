@@ -9,7 +9,7 @@ tolerated, that makes about 16 missed requests.
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from functools import partial
+from functools import cached_property, partial
 from math import ceil
 
 from msgspec.structs import replace
@@ -23,12 +23,14 @@ from cluster.telemetry.events import Event
 from scenarios.drill.model.log_lines import Level
 from scenarios.drill.model.server_outcome import ApplicationOutcome, Inspection, ServerOutcome
 from scenarios.drill.servers.alerts import WORK_STALLED
-from scenarios.drill.servers.log_names import REQUEST_LOG
+from scenarios.drill.servers.log_names import APPLICATION, REQUEST_LOG
 from scenarios.drill.servers.outcome.final_steps import FinalSteps
 from scenarios.drill.servers.outcome.measurements import ALERT_LOG
+from scenarios.drill.servers.own.app_command import run_app_command
 from scenarios.drill.servers.own.baseline import Baseline
 from scenarios.drill.servers.own.calls import Call, CallLog, Route
 from scenarios.drill.servers.own.checks import run_checks
+from scenarios.drill.servers.own.deployments import ProgramDeployment, ProgramDeployments, describe_simulation
 from scenarios.drill.servers.own.queue_meter import QueueMeter
 from scenarios.drill.servers.own.route_meter import WINDOW_S, RouteMeter, find_silence_max_s
 from scenarios.drill.servers.shell.operations import ROUTES
@@ -61,7 +63,6 @@ class DriverTraffic:
     """Implements `Traffic`. It has no ledger of orders: the package `harms` judges the data."""
 
     alert = WORK_STALLED
-    deployment = None
     is_up = True
     lost_count = 0
     unrestored_count = 0
@@ -101,7 +102,19 @@ class DriverTraffic:
 
     @property
     def commands(self) -> Mapping[str, ShellCommand]:
-        return {ROUTES: self._format_routes}
+        return {ROUTES: self._format_routes, APPLICATION: partial(run_app_command, self.deployments)}
+
+    @cached_property
+    def _programs(self) -> ProgramDeployments:
+        bench = self._connection.workbench
+        return ProgramDeployments(self._connection.lab, bench.drill, bench.passwords)
+
+    @property
+    def deployments(self) -> Mapping[str, ProgramDeployment]:
+        return self._programs.by_program
+
+    def publish_releases(self) -> Sequence[str]:
+        return self._programs.publish()
 
     def _format_routes(self, arguments: Sequence[str]) -> str:
         routes = [route for route in self._measure_routes() if all(word in route.name.split() for word in arguments)]
@@ -243,7 +256,8 @@ class DriverTraffic:
         return inspection
 
     def complete(self, outcome: ServerOutcome) -> ServerOutcome:
-        return replace(outcome, application=self._outcome)
+        simulated = describe_simulation(self._connection.workbench.drill.cause.releases)
+        return replace(outcome, application=replace(self._outcome, simulated=simulated))
 
     # ---- the parts of `Traffic` that concern acknowledged writes
 

@@ -28,7 +28,7 @@ from scenarios.drill.servers.traffic import ShellCommand
 ROUTES: Final = "routes"
 # A causes file may use these names for commands of its own.
 INFRASTRUCTURE_USAGES: Final = {
-    APPLICATION: ("app, app help", "the application's releases, settings and pool"),
+    APPLICATION: ("app, app help", "the releases and settings, and how to roll back"),
     ROUTES: ("routes", "show each route's figures, and each queue's depth"),
     "connect": ("connect NAME [PORT]", "test a TCP connection to a server"),
     "on": ("on NAME COMMAND...", "run a command, such as connect, on a server"),
@@ -66,6 +66,8 @@ def list_infrastructure(file: ServerFile) -> list[str]:
 class Operations:
     """Runs the operations. The caller clears the two attributes to excuse the earlier ones.
 
+    `publish_releases` is that of `Traffic`.
+
     Attributes:
         stopped: The nodes that an operation has stopped or crashed.
         wiped: The names of the servers that one has wiped.
@@ -78,6 +80,8 @@ class Operations:
         commands: Mapping[str, ShellCommand],
         perform_line: Callable[[str], str],
         log_output: Callable[[Sequence[str]], list[LineId]] = lambda lines: [],
+        *,
+        publish_releases: Callable[[], Sequence[str]] = tuple,
     ) -> None:
         assert lab.view.lab is not None
         self._lab = lab
@@ -86,6 +90,7 @@ class Operations:
         self._volumes = Volumes(lab, file)
         self._perform_line = perform_line
         self._log_output = log_output
+        self._publish_releases = publish_releases
         self._servers = lab.view.lab.servers
         self.stopped: set[str] = set()
         self.wiped: set[str] = set()
@@ -94,7 +99,8 @@ class Operations:
         """Run an operation and return its output. Raise `UsageError` if it fails."""
         match words:
             case [name, *arguments] if name in self._commands:
-                return self._commands[name](arguments)
+                output = self._commands[name](arguments)
+                return "\n".join((output, *await self.roll_out()))
             case ["status" | "start" | "stop" | "restart" as verb, name] if self._means_application(name):
                 return self._commands[APPLICATION]([verb])
             case ["fault", *command]:  # only the scripts of a cause have this one
@@ -107,6 +113,16 @@ class Operations:
                 return self._perform_line(escape_line(" ".join(words)))
         return await self._execute_on_servers(words)
 
+    async def roll_out(self) -> list[str]:
+        """Put the changed releases and settings into effect, and describe each restart that this takes."""
+        lines = []
+        for name in self._publish_releases():
+            try:
+                lines.append(await self._change("restart", self._select([name])))
+            except UsageError as error:  # the release is deployed, even if it does not start
+                lines.append(str(error))
+        return lines
+
     def _pin_output(self, lines: Sequence[str]) -> str:
         line_ids = self._log_output(lines)
         if not line_ids:
@@ -116,7 +132,7 @@ class Operations:
         return "\n".join(self._perform_line(f"pin {line_id}") for line_id in line_ids)
 
     def _means_application(self, name: str) -> bool:
-        if APPLICATION not in self._commands:
+        if APPLICATION not in self._commands or ROUTES in self._commands:
             return False
         return name.lower() == APPLICATION and all(server.group != APPLICATION for server in self._servers)
 

@@ -155,8 +155,6 @@ def create_workspace(
     installed = {name: "" for name in unused if shutil.which(name, path=search_path)}
     commands = _list_commands(run_dir, replace(shell, programs=installed | shell.programs))
     if ROUTES in infrastructure:
-        if APPLICATION not in shell.command:  # the built-in one controls only faultline's own application
-            commands.pop(APPLICATION, None)
         commands.setdefault(ROUTES, f"exec {build_client_command(run_dir, ROUTES)}")
     if "volume" in infrastructure and not explain_unavailable():
         commands = _wrap_disk_tools(run_dir, search_path) | commands

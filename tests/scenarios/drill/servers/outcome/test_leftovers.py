@@ -4,9 +4,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from scenarios.drill.servers.orders.deployment import Deployment, Release
+from scenarios.drill.servers.orders.deployment import OrderDeployment
 from scenarios.drill.servers.outcome import leftovers
+from scenarios.drill.servers.releases import Release
 from scenarios.drill.servers.shell.app_command import run_app_command
+
+
+def build_drill(relevant=None, baseline=None, other_releases=()):
+    file = SimpleNamespace(other_releases=other_releases)
+    return SimpleNamespace(baseline=baseline, cause=SimpleNamespace(relevant=relevant), file=file)
 
 
 @pytest.fixture
@@ -14,16 +20,17 @@ def find(monkeypatch):
     """Run the trainee's `app` commands after a cause that deploys 3 and 4, and sets the pool to 1."""
     monkeypatch.setattr(leftovers, "find_running_leader", lambda view: view.primary)
 
-    def run(commands, relevant, primary="n1", down=(), *, was_disturbed=False):
+    def run(commands, relevant, primary="n1", down=(), *, was_disturbed=False, harmless=()):
         servers = [SimpleNamespace(node=f"n{number}", name=f"db{number}") for number in (1, 2)]
         nodes = {server.node: SimpleNamespace(process="up") for server in servers}
         view = SimpleNamespace(lab=SimpleNamespace(servers=servers), nodes=nodes, primary="n1")
-        deployment = Deployment([Release(version=version, notes="") for version in "12"])
-        finder = leftovers.LeftoverFinder(SimpleNamespace(view=view), deployment, relevant)
-        deployment.deploy(Release(version="3", notes="", settings={"retries": "3"}))
-        deployment.deploy(Release(version="4", notes=""))
-        deployment.override({"pool": 1})
-        finder.excuse_changes()
+        deployment = OrderDeployment([Release(version=version, notes="") for version in "12"])
+        drill = build_drill(relevant, other_releases=[Release(version=version, notes="") for version in harmless])
+        finder = leftovers.LeftoverFinder(SimpleNamespace(view=view), [deployment], drill)
+        with deployment.excuse_changes():
+            deployment.deploy(Release(version="3", notes="", settings={"retries": "3"}))
+            deployment.deploy(Release(version="4", notes=""))
+            deployment.override({"pool": 1})
         for command in commands:
             run_app_command(SimpleNamespace(deployment=deployment), command.split())
         view.primary = primary
@@ -64,6 +71,15 @@ def test_application_is_charged_only_for_irrelevant_changes_that_remain(find, co
 
 
 @pytest.mark.parametrize(
+    ("command", "charged"),
+    [("rollback", ["app 4 was innocent, and is still rolled back"]), ("rollback 3^", []), ("set pool 8", [])],
+)
+def test_harmless_release_is_charged_without_a_relevant_list(find, command, charged):
+    found = find([command], None, harmless="24")
+    assert [text for text, is_charged in found.items() if is_charged] == charged
+
+
+@pytest.mark.parametrize(
     ("relevant", "was_disturbed", "is_charged"),
     [([], False, True), (["primary"], False, False), (None, False, False), ([], True, False)],
 )
@@ -78,7 +94,7 @@ def test_program_of_an_application_that_died_by_itself_is_no_change(monkeypatch)
     nodes = {name: SimpleNamespace(process="up") for name in ("worker", "reports")}
     servers = [SimpleNamespace(name=name, node=name) for name in nodes]
     view = SimpleNamespace(lab=SimpleNamespace(servers=servers), nodes=nodes, faults={})
-    finder = leftovers.LeftoverFinder(SimpleNamespace(view=view), None, None)
+    finder = leftovers.LeftoverFinder(SimpleNamespace(view=view), [], build_drill(baseline="measured"))
     nodes["worker"].process = nodes["reports"].process = "down"
     view.faults[1] = SimpleNamespace(fault=SimpleNamespace(kind="stop", targets=("reports",)))
     assert [each.text for each in finder.find((), was_disturbed=False)] == ["reports is still stopped"]

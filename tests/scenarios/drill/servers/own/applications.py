@@ -34,9 +34,12 @@ preset = "postgres"
 [server.queue]
 preset = "redis"
 [server.web]
+ports = ["http"]
+proxied = ["http"]
 command = ["true", "postgresql://127.0.0.1:{db.client.proxy}/store"]
 [server.worker]
 command = ["true"]
+env.REDIS_URL = "redis://:Zq81-hunter@127.0.0.1:{queue.client.proxy}/0"
 [server.buyer]
 driver = true
 command = ["true"]
@@ -60,7 +63,8 @@ def build_record(kind, sent_s, ended_s=0.0, result="", **fields):
 
 
 def build_call(kind, at_s, latency_s=0.01, error=""):
-    record = build_record(kind, at_s, at_s + latency_s, error)
+    fields = {"http_status": 200} if " /" in kind.label else {}
+    record = build_record(kind, at_s, at_s + latency_s, error, **fields)
     return Call(kind, record, at_s, at_s + latency_s, error, has_response=True)
 
 

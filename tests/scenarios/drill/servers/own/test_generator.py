@@ -27,11 +27,11 @@ def store(tmp_path):
 
 
 def test_stack_with_both_databases_gets_every_kind_of_cause(store):
-    drill = load_server_drill(str(store), 1, setup=Setup(baseline=build_baseline()))
-    assert (drill.slug, len(drill.file.cause), list(drill.file.jobs)) == ("store-drill", 15, ["reports"])
+    drill = load_server_drill(str(store), 1, is_new_seed=True, setup=Setup(baseline=build_baseline()))
+    assert (drill.slug, len(drill.file.cause), list(drill.file.jobs)) == ("store-drill", 18, ["reports"])
     assert drill.file.shell.env["PGDATABASE"] == "store"
     assert drill.file.cause["table_lock"].detail == ("reports", "orders")  # not the worker's table
-    assert len({cause.diagnosis for cause in drill.file.cause.values()}) == 15
+    assert len({cause.diagnosis for cause in drill.file.cause.values()}) == 18
     for cause in drill.file.cause.values():
         assert all(is_read_only(each.command) for each in cause.diagnostics), cause.diagnosis
     calls = {component.name: component.calls for component in build_spec(drill).drill.service.components}
@@ -44,8 +44,9 @@ def test_seed_gives_the_same_drill_and_the_saved_file_is_that_drill(store):
     generated = [load_server_drill(str(store), seed, setup=setup) for seed in (5, 5, *range(6, 12))]
     assert (generated[0].file, generated[0].cause_name) == (generated[1].file, generated[1].cause_name)
     assert len({drill.cause_name for drill in generated}) > 2
+    whole = load_server_drill(str(store), 5, is_new_seed=True, setup=setup)
     store.with_suffix(".causes.toml").write_text(write_causes(str(store), 5, setup))
-    assert load_server_drill(str(store), 5, setup=setup).file == generated[0].file
+    assert load_server_drill(str(store), 5, setup=setup).file == whole.file
 
 
 def test_causes_concern_only_what_the_baseline_has_used(store):
@@ -54,7 +55,7 @@ def test_causes_concern_only_what_the_baseline_has_used(store):
     families = re.findall(r'family = "(\w+)"', text)
     assert (families.count("postgres"), families.count("redis")) == (2, 0)
     assert "Neil" not in text
-    assert "worker" not in text
+    assert "worker" not in text[text.index("other_releases") :]
 
 
 @pytest.mark.parametrize(
@@ -106,7 +107,7 @@ def test_too_few_requests_are_blamed_on_slow_responses():
 
 
 def test_generated_causes_leave_the_severity_to_the_measurements(store):
-    drill = load_server_drill(str(store), 1, setup=Setup(baseline=build_baseline()))
+    drill = load_server_drill(str(store), 1, is_new_seed=True, setup=Setup(baseline=build_baseline()))
     assert {cause.severity for cause in drill.file.cause.values()} == {"measured"}
     assert build_spec(drill).drill.severity is None
 
@@ -129,7 +130,7 @@ def test_request_that_hangs_without_faults_is_named(answered_s, problem):
 
 
 def test_successful_request_is_no_evidence(store):
-    drill = load_server_drill(str(store), 1, setup=Setup(baseline=build_baseline()))
+    drill = load_server_drill(str(store), 1, is_new_seed=True, setup=Setup(baseline=build_baseline()))
     lines = [f"{route} ok: POST /orders: 9 ms" for route in drill.baseline.routes]
     for cause in drill.file.cause.values():
         assert not any(cause.app_evidence and re.search(cause.app_evidence, line) for line in lines), cause.diagnosis

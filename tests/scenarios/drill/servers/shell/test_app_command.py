@@ -10,11 +10,12 @@ import pytest
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.telemetry.events import CommandDone
-from scenarios.drill.servers.loading.causes_file import read_causes_file
+from scenarios.drill.servers.loading.causes_file import CausesFile, read_causes_file
+from scenarios.drill.servers.loading.release_checks import find_order_errors
 from scenarios.drill.servers.orders import application
 from scenarios.drill.servers.orders.application import Application
-from scenarios.drill.servers.orders.deployment import Release
 from scenarios.drill.servers.orders.ledger import Ledger
+from scenarios.drill.servers.releases import Release
 from scenarios.drill.servers.shell.app_command import run_app_command
 from tests.scenarios.drill.servers.files import CAUSES
 from tests.scenarios.drill.servers.virtual_time import pass_virtual_time, run_in_virtual_time
@@ -190,7 +191,6 @@ def test_cause_excuses_only_its_own_settings(before, after):
     ("keys", "error"),
     [
         ('version = "1.0"', "version: expected a new version"),
-        ('version = "2", settings.pool = "99"', "settings: pool: expected 1 to 20"),
         ('version = "2", bad_value = "a b"', "bad_value: expected one word"),
     ],
 )
@@ -199,3 +199,25 @@ def test_invalid_release_is_rejected(tmp_path, keys, error):
     path.write_text(f'{CAUSES}releases = [{{ notes = "new", {keys} }}]')
     with pytest.raises(UsageError, match=rf"cause.no_replicas.releases\[0\].{error}"):
         read_causes_file(str(path), 1)
+
+
+@pytest.mark.parametrize(
+    ("keys", "error"),
+    [
+        ({"settings": {"pool": "99"}}, "releases[0].settings: pool: expected 1 to 20"),
+        ({"crashes": "boom"}, "releases[0].crashes: this key needs your own application"),
+    ],
+)
+def test_release_must_fit_the_orders(keys, error):
+    ((key, reason),) = find_order_errors(CausesFile(releases=(Release(version="2", notes="", **keys),)))
+    assert f"{key}: {reason}".startswith(error)
+
+
+def test_diff_shows_what_is_in_effect():
+    shop = Shop(releases=RELEASES)
+    shop.app("rollback")
+    shop.app("set pool 4")
+    assert shop.app("diff").splitlines() == [
+        *("app, by `app set`:", "  - pool 16", "  + pool 4"),
+        *("app 2: bug", "  - backoff 100ms", "  + backoff 10ms"),
+    ]
