@@ -4,6 +4,7 @@ import json
 import os
 import re
 import signal
+import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -52,6 +53,82 @@ def test_shop_is_repaired_at_the_console_and_its_own_bug_costs_nothing(runtime):
     assert (drill["format"], servers["is_cause_gone"], servers["leftovers"]) == (12, True, [])
     assert not {"cluster_damaged", "data_loss"} & {each["code"] for each in drill["score"]["deductions"]}
     assert os.listdir(runtime / "faultline") == []
+
+
+RELAY = """
+[server.bank]
+command = ["{python}", "-m", "http.server", "--bind", "127.0.0.1", "--directory", "{data}", "{http}"]
+ports = ["http"]
+proxied = ["http"]
+
+[server.web]
+depends_on = ["bank"]
+env.BANK = "http://127.0.0.1:{bank.http.proxy}/?token=Zq81xT7pLm42vB"
+command = ["{python}", "-c", '''
+import http.server, os, sys, urllib.request
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        print("received", self.rfile.read(int(self.headers["Content-Length"])).decode(), flush=True)
+        urllib.request.urlopen(os.environ["BANK"], timeout=5).close()
+        self.send_response(201)
+        self.end_headers()
+http.server.HTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
+''', "{http}"]
+ports = ["http"]
+proxied = ["http"]
+
+[server.buyer]
+driver = true
+command = ["{python}", "-c", '''
+import contextlib, sys, time, urllib.request
+while not time.sleep(0.1):
+    with contextlib.suppress(OSError):
+        urllib.request.urlopen("http://127.0.0.1:" + sys.argv[1] + "/orders", b"order", timeout=5).close()
+''', "{web.http.proxy}"]
+"""
+RELAY_CAUSES = """
+customers = "drivers"
+pace = "responsive"
+other_releases = [{ program = "bank", version = "7", notes = "new logo" }]
+
+[cause.three_releases]
+diagnosis = "Three bad releases"
+releases = [
+  { program = "web", version = "2", notes = "orders", fails = "POST /orders" },
+  { program = "web", version = "3", notes = "bank", replace.BANK = ["{bank.http.proxy}", "8"] },
+  { program = "web", version = "4", notes = "modules", crashes = "no module named limits" },
+]
+check = '[ "$(app get web release)" = 1.0 ]'
+repair = ["app rollback web 2^"]
+"""
+POST = "import sys, urllib.request; urllib.request.urlopen(sys.argv[1], sys.argv[2].encode())"
+
+
+def test_each_bad_release_lasts_until_it_is_rolled_back(runtime, monkeypatch, capsys):
+    monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
+    post = f"{sys.executable} -c '{POST}' http://127.0.0.1:$(port web http.proxy)/orders"
+    commands = (
+        "until [ $(grep -c 'no module named limits' logs/web.log) -ge 2 ]; do sleep 0.2; done; ! restart web",
+        "app rollback web; app diff web | grep -F '+ BANK http://127.0.0.1:8/?token=***' | pin",
+        f"{post} swallowed 2>&1 | grep 'HTTP Error 500'",
+        f"app rollback web; app rollback web; {post} served",
+        "until grep 'received served' logs/web.log; do sleep 0.2; done; ! grep swallowed logs/web.log",
+        "until app releases bank | grep '7 .*running'; do sleep 0.2; done; app rollback bank",
+    )
+    script = runtime / "script.txt"
+    script.write_text("".join(f"at 0 shell {command}\n" for command in commands))
+    run(["drill", write_drill(runtime, RELAY_CAUSES, RELAY), "--script", str(script), "--json"])
+    output = capsys.readouterr()
+    assert output.out, output.err
+    log = json.loads(output.out)["log"]
+    assert [each["exit_code"] for each in log["deeds"] if each["deed"]["verb"] == "shell"] == [0] * len(commands)
+    servers = log["servers"]
+    assert servers["is_cause_gone"]
+    charged = [each["text"] for each in servers["leftovers"] if each.get("is_charged")]
+    assert charged == ["bank 7 was innocent, and is still rolled back"]
+    assert "proxy answered POST /orders with 500 while web 2 ran" in servers["application"]["simulated"]
+    assert "Zq81xT7pLm42vB" not in output.out + output.err
 
 
 def find_seed(path, first, second):

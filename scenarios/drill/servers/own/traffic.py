@@ -79,6 +79,7 @@ class DriverTraffic:
         self._line_counts = Counter[tuple[int, str]]()
         self._down_since_s: dict[str, float] = {}
         self._outcome = ApplicationOutcome(skipped_reason="the drill stopped early")
+        self._simulated = ""
 
     def connect(self, connection: Connection) -> None:
         self._connection = connection
@@ -89,6 +90,7 @@ class DriverTraffic:
         self._queues = QueueMeter(self._baseline.queues, connection, self._clock)
         keeps_values = connection.workbench.drill.servers.keeps_request_values
         self._maskers = defaultdict[str, LogMasker](partial(LogMasker, keeps_values=keeps_values))
+        self._simulated = describe_simulation(connection.workbench.drill.cause.releases)
         connection.lab.listeners.append(self._handle_event)
         connection.observer.mask = self._mask_log_line
         connection.observer.measure_routes = self._measure_routes
@@ -256,8 +258,7 @@ class DriverTraffic:
         return inspection
 
     def complete(self, outcome: ServerOutcome) -> ServerOutcome:
-        simulated = describe_simulation(self._connection.workbench.drill.cause.releases)
-        return replace(outcome, application=replace(self._outcome, simulated=simulated))
+        return replace(outcome, application=replace(self._outcome, simulated=self._simulated))
 
     # ---- the parts of `Traffic` that concern acknowledged writes
 

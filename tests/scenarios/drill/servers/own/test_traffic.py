@@ -40,7 +40,7 @@ class Watcher:
         lab = SimpleNamespace(
             view=SimpleNamespace(lab=SimpleNamespace(servers=servers), faults=self.faults), listeners=[]
         )
-        drill = SimpleNamespace(servers=SimpleNamespace(keeps_request_values=True))
+        drill = SimpleNamespace(servers=SimpleNamespace(keeps_request_values=True), cause=SimpleNamespace(releases=()))
         workbench = SimpleNamespace(drill=drill, passwords=("Zq81-hunter",))
         self.traffic.connect(Connection(lab, workbench, self.observer, self.monitor, self.add_request))
         self.traffic._on_request = self.add_request
