@@ -118,7 +118,7 @@ def test_each_bad_release_lasts_until_it_is_rolled_back(runtime, monkeypatch, ca
     )
     script = runtime / "script.txt"
     script.write_text("".join(f"at 0 shell {command}\n" for command in commands))
-    run(["drill", write_drill(runtime, RELAY_CAUSES, RELAY), "--script", str(script), "--json"])
+    run(["drill", write_drill(runtime, RELAY_CAUSES, RELAY), "--script", str(script), "--pace", "responsive", "--json"])
     output = capsys.readouterr()
     assert output.out, output.err
     log = json.loads(output.out)["log"]
