@@ -192,9 +192,7 @@ def _record_errors(key: str, cause: Cause, drill: DrillSpec, processes: tuple[st
         yield from evidence_errors(f"{key}.evidence[{i}]", rule, processes)
     if cause.impact is not None:
         yield from impact_errors(f"{key}.impact", cause.impact, processes)
-    if cause.served is not None and drill.served is None:
-        yield f"{key}.served: requires a [drill.served] table"
-    elif cause.served is not None and cause.served <= 0:
+    if cause.served is not None and cause.served <= 0:
         yield f"{key}.served: expected a positive number, not {cause.served:g}"
     shared = drill.all_causes.detail or drill.detail
     if cause.detail is not None:

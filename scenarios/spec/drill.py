@@ -21,6 +21,10 @@ from scenarios.spec.evidence import (
 from scenarios.spec.expressions import expression_errors
 from scenarios.spec.parts import SpecTable, duplicate_errors, empty_text_errors, unknown_value_error
 
+# The default target times, at level 2 and normal speed.
+ACK_TARGET_S = 30.0
+RECOVERY_TARGET_S = 180.0
+
 
 class ServedMetric(SpecTable, frozen=True):
     """The `[drill.served]` table: a metric of the service's useful work, such as the number of requests served.
@@ -186,13 +190,13 @@ class AllCauses(SpecTable, frozen=True, kw_only=True):
 
 
 class DrillSpec(SpecTable, frozen=True, kw_only=True):
-    """The `[drill]` table. Only the diagnoses are required.
+    """The `[drill]` table. Only the diagnoses and `served` are required.
 
     The service:
         service: What the trainee knows about the service in advance.
         baseline_variant (key `baseline`): The settings with which the service runs before the incident: "broken" or
             "fixed". With "fixed", the incident starts with a switch to the broken settings.
-        served: The measure of useful work. Without it, a batch with no violations is healthy even if it did no work.
+        served: The measure of useful work. None in a lab drill and a server drill, which measure it themselves.
 
     The page:
         alert_rules (key `alert`): The alert rules that are evaluated against the records.
@@ -245,8 +249,8 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
     hints: tuple[str, ...] = ()
     lesson: str = ""
     reference: str = ""
-    target_ack_s: float = 30.0
-    target_recover_s: float = 60.0
+    target_ack_s: float = ACK_TARGET_S
+    target_recover_s: float = RECOVERY_TARGET_S
     service: ServiceOverview | None = None
     trigger: str = ""
     severity: Literal[1, 2, 3] | None = 2
@@ -291,7 +295,13 @@ def drill_errors(
     yield from duplicate_errors("drill.alert", (alert.name for alert in drill.alert_rules))
     for i, alert in enumerate(drill.alert_rules):
         yield from alert_errors(f"drill.alert[{i}]", alert, processes)
-    if drill.served is not None:
+    if drill.served is None:
+        # The baseline cannot supply a default: under the faults, even a correct fix may serve far less.
+        yield (
+            "drill.served: required, or stopping the service would count as a fix; give the useful work of the fixed "
+            'variant, as in served = { expression = "count history:ok", fixed = 40 }'
+        )
+    else:
         yield from expression_errors("drill.served.expression", drill.served.expression, processes)
         if drill.served.fixed_variant_value <= 0:
             yield f"drill.served.fixed: expected a positive number, not {drill.served.fixed_variant_value:g}"

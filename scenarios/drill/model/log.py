@@ -22,6 +22,7 @@ from scenarios.drill.model.server_outcome import ServerOutcome
 from scenarios.drill.model.setting_change import SettingChange
 from scenarios.drill.model.team import Member
 from scenarios.records.outcome import AlertFired
+from scenarios.spec.drill import ACK_TARGET_S, RECOVERY_TARGET_S
 
 INVALID_SHARE_MAX = 1 / 3  # a drill has no score if a larger share of its runs has an invalid result
 REPEAT_LABEL = "FIRING (repeat)"  # replaces "PAGE" in front of an alert that has already paged
@@ -75,8 +76,8 @@ class Rubric(msgspec.Struct, frozen=True):
         impact_unit: The plural name of the incident's impact unit; "" for none.
     """
 
-    ack_target_s: float = 0.0
-    recovery_target_s: float = 0.0
+    ack_target_s: float = ACK_TARGET_S
+    recovery_target_s: float = RECOVERY_TARGET_S
     detail_question: str = ""
     fixes: tuple[tuple[SettingChange, ...], ...] = ()
     helpful: tuple[SettingChange, ...] = ()

@@ -166,7 +166,7 @@ class Effects(msgspec.Struct, frozen=True):
 def served_share(spec: IncidentSpec, outcome: Outcome) -> float:
     """Return a run's completed work relative to the fixed variant, from 0 to 1.
 
-    Return 1 if the verdict is ERROR, or if the spec has no `[drill.served]` table to measure the work.
+    Return 1 if the verdict is ERROR, or if the spec has no drill, and so no measure of the work.
     """
     served_metric = spec.drill.served
     if served_metric is None or outcome.verdict == "ERROR":

@@ -7,12 +7,10 @@ import msgspec
 
 from scenarios.drill.model.log import DrillLog
 
-# The base targets, which `target_times` multiplies by a factor (1 at difficulty level 2 and normal speed). If an
-# incident sets a longer ack or recovery target, that target replaces `ACK_TARGET_S` or `INVESTIGATION_TARGET_S`.
-ACK_TARGET_S = 30.0
+# The base targets, which `target_times` multiplies by a factor (1 at difficulty level 2 and normal speed). The others
+# are in the drill's rubric.
 SEVERITY_TARGET_S = 120.0
 UPDATE_INTERVAL_TARGET_S = 180.0
-INVESTIGATION_TARGET_S = 180.0
 
 
 class Targets(msgspec.Struct, frozen=True):
@@ -35,8 +33,8 @@ def target_times(log: DrillLog) -> Targets:
     """Return the targets of a drill, adjusted for its difficulty level and for the speed at which it ran."""
     multiplier = log.target_multiplier
     return Targets(
-        ack_s=max(ACK_TARGET_S, log.rubric.ack_target_s) * multiplier,
+        ack_s=log.rubric.ack_target_s * multiplier,
         severity_s=SEVERITY_TARGET_S * multiplier,
         update_interval_s=UPDATE_INTERVAL_TARGET_S * multiplier,
-        recovery_s=max(INVESTIGATION_TARGET_S, log.rubric.recovery_target_s) * multiplier,
+        recovery_s=log.rubric.recovery_target_s * multiplier,
     )

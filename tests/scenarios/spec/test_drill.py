@@ -14,11 +14,17 @@ MANUAL = Path(__file__).parents[3] / "docs/reference/incident-spec.md"
 
 
 def parse_drill(text: str):
-    """Parse a shipped spec whose `[drill]` table is replaced by a root cause and the keys in `text`."""
-    return card_from(spec_of(SLUG) | {"drill": {"right": "A pause", **tomllib.loads(text)}}).drill
+    """Parse a shipped spec whose `[drill]` table is replaced by the required keys and those in `text`."""
+    required = {"right": "A pause", "served": {"expression": "count history:ok", "fixed": 40}}
+    return card_from(spec_of(SLUG) | {"drill": required | tomllib.loads(text)}).drill
 
 
-def test_root_cause_is_the_only_required_key():
+def test_drill_without_a_measure_of_work_is_rejected():
+    with pytest.raises(UsageError, match=r"drill\.served: required"):
+        card_from(spec_of(SLUG) | {"drill": {"right": "A pause"}})
+
+
+def test_other_keys_have_defaults():
     drill = parse_drill("")
     assert (drill.root_cause.text, drill.hints, drill.severity) == ("A pause", (), 2)
 

@@ -123,7 +123,8 @@ def test_effect_of_an_earlier_change_is_not_attributed_to_a_later_one() -> None:
 def test_impact_is_split_at_the_target_time_of_rules_1(verdicts: str, expected: str) -> None:
     played = log(verdicts, *CURE)
     score = score_drill(played)
-    assert describe_impact(replace(played, rules_version=1), score, CARD.drill) == expected
+    stored = replace(CARD.drill, target_ack_s=20.0)
+    assert describe_impact(replace(played, rules_version=1), score, stored) == expected
 
 
 def test_late_impact_is_reported_even_if_its_scored_share_rounds_to_zero() -> None:

@@ -5,11 +5,13 @@ import json
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.drill.report.lasting_changes import find_lasting_changes
 from scenarios.drill.saved.resumable import Checkpoint, ResumeState
 from scenarios.drill.saved.saved_drill import FORMAT, SavedDrill, from_document, read, write
+from scenarios.drill.scoring.targets import target_times
 
 RELEASED = Path(__file__).parents[3] / "released"
 SAMPLES = {sample.relative_to(RELEASED).as_posix(): sample for sample in sorted(RELEASED.glob("*/drill-*.json"))}
@@ -35,7 +37,18 @@ def test_spec_is_written_with_the_names_that_it_was_read_with(tmp_path):
     sample = SAMPLES["7ca404ecf/drill-incident-5.json"]
     write(tmp_path / "drill.json", read(sample))
     written = json.loads((tmp_path / "drill.json").read_bytes())
+    for fault in written["spec"]["fault"]:
+        assert fault.pop("optional") is False  # a newer key
     assert written["spec"] == json.loads(sample.read_bytes())["spec"]
+
+
+@pytest.mark.parametrize(("version", "targets_s"), [(5, (30, 180)), (FORMAT, (20, 45))])
+def test_short_target_times_apply_except_in_an_older_drill(version, targets_s):
+    document = json.loads(SAMPLES["7ca404ecf/drill-incident-5.json"].read_bytes()) | {"format": version}
+    document["log"]["rubric"] |= {"ack_target_s": 20.0, "recovery_target_s": 45.0}
+    log = from_document(document, SavedDrill, "drill").log
+    targets = target_times(replace(log, target_multiplier=1))
+    assert (targets.ack_s, targets.recovery_s) == targets_s
 
 
 @pytest.mark.parametrize(
