@@ -29,8 +29,8 @@ _GAUGE_FORMATS = {DISK_LATENCY: "disk {:.0f} ms", PEER_RTT: "RTT {:.0f} ms", REP
 _STATES_BY_URGENCY = ("dead", "warn", "leader", "candidate", "follower", "observer")
 
 
-class RestartLoop(Label):
-    """The note of a process that keeps restarting. Neither a card nor a chip may leave it out, or cut it."""
+class RestartCount(Label):
+    """The note with a process's restarts, for which a card widens. Its style is "bad" while they go on."""
 
 
 class ProcessReport(NamedTuple):
@@ -101,7 +101,7 @@ def _describe_process(
     process: ObservedProcess, usual_gap_s: float | None, batch: BatchView, view: DrillView
 ) -> Iterator[Label]:
     if _keeps_restarting(process):  # first, because a low card has one note, and this one explains the errors
-        yield RestartLoop((_format_restarts(process),), "bad")
+        yield _label_restarts(process, "bad")
     gap_s = process.longest_gap_s
     if process.silent_s is not None and batch is view.batches[-1]:  # a silence that has ended is no present symptom
         gap_s = process.silent_s
@@ -117,8 +117,8 @@ def _keeps_restarting(process: ObservedProcess) -> bool:
     return process.recent_restarts >= _LOOP_RESTARTS_MIN
 
 
-def _format_restarts(process: ObservedProcess) -> str:
-    return count(process.starts - 1, "restart")
+def _label_restarts(process: ObservedProcess, style: str) -> RestartCount:
+    return RestartCount((count(process.starts - 1, "restart"),), style)
 
 
 def _describe_lines(lines: Sequence[ObservedLine]) -> Iterator[Label]:
@@ -178,7 +178,7 @@ def _rank(report: ProcessReport) -> int:
 def _list_notes(report: ProcessReport) -> tuple[Label, ...]:
     if report.process.starts <= 1 or _keeps_restarting(report.process):
         return report.symptoms
-    return (*report.symptoms, Label((_format_restarts(report.process),), "warn"))
+    return (*report.symptoms, _label_restarts(report.process, "warn"))
 
 
 def build_client_card(view: DrillView, component: Component) -> Node:

@@ -47,13 +47,13 @@ class _Group(NamedTuple):
     def widths(self) -> list[int]:
         widths = []
         for node in self.nodes:
-            text_width = max(cell_len(node.name), cell_len(_describe_restart_loop(node)))
+            text_width = max(cell_len(node.name), cell_len(_find_restarts(node).wordings[0]))
             widths.append(max(CARD_WIDTH_MIN, text_width + 2))
         return widths
 
 
-def _describe_restart_loop(node: Node) -> str:
-    return next((note.wordings[0] for note in node.notes if isinstance(note, cards.RestartLoop)), "")
+def _find_restarts(node: Node) -> Label:
+    return next((note for note in node.notes if isinstance(note, cards.RestartCount)), Label())
 
 
 def list_names(view: DrillView, ui: UiState) -> list[str]:
@@ -236,8 +236,8 @@ def _draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box, *, is_column: 
     for node in nodes:
         symptom = node.role if node.state in ("bad", "dead") else next(iter(node.notes), None)
         longer = f"{texts[node]} {symptom.wordings[-1]}" if symptom else texts[node]
-        if node.state == "dead" and (restarts := _describe_restart_loop(node)):
-            longer += f", {restarts}"
+        if node.state == "dead" and (restarts := _find_restarts(node)).style == "bad":
+            longer += f", {restarts.wordings[0]}"
         texts[node] = longer if cell_len(longer) <= len(area.columns) else texts[node]
     shown = [*nodes]
     more: list[str] = []
@@ -249,7 +249,8 @@ def _draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box, *, is_column: 
         more = [f"+{len(nodes) - len(shown)} more"]
         places = _flow([*(texts[node] for node in shown), *more], area, is_column=is_column)
     for node, place in zip(shown, places, strict=False):
-        canvas.put(place.columns.start, place.rows[0], texts[node], node.cursor.style_name(node.role.style))
+        style = "bad" if _find_restarts(node).style == "bad" else node.role.style
+        canvas.put(place.columns.start, place.rows[0], texts[node], node.cursor.style_name(style))
     if more:
         canvas.put(places[-1].columns.start, places[-1].rows[0], more[0], "dim")
     return {node.id: place for node, place in zip(shown, places, strict=False)}
