@@ -150,7 +150,7 @@ class Disk:
             case "mmap" | "sql", [names]:
                 self._pin(names)
             case "ctypes", _:
-                self._has_native_syncs = True
+                self.expect_native_syncs()
             case "rename" | "link", [source, target]:
                 self._record_new_name(source, target, change)
             case _, [names] if self.is_outside_move(operation):
@@ -159,6 +159,10 @@ class Disk:
                 self._scan_path(names, None)
             case _, [names]:
                 self._scan_path(names, change)
+
+    def expect_native_syncs(self) -> None:
+        """Pin every file from now on, because native code may sync it unobserved."""
+        self._has_native_syncs = True
 
     def is_outside_move(self, operation: FileOperation) -> bool:
         """Return whether an operation moves or links a file into or out of the data directory.

@@ -166,6 +166,7 @@ class SimulatedNodes:
 
     def _handle_output(self, node: NodeId, turn: Turn) -> None:
         self._wake_us[node] = turn.wake
+        self.machines[node].record_imports(turn.imports)
         states = self._engine.states
         if turn.watched is not None:
             states.read_watches(node, *turn.watched)

@@ -28,6 +28,7 @@ _SWITCHES: Final = (
     "numbers_repetitions",  # 11
     "resolves_names",  # 13
     "follows_requests",  # 13
+    "spares_native_syncs",  # 15
     "heals_by_listed_id",  # 15
 )
 # The server files and their programs in 0.7.0, whose repros do not record what was shipped.

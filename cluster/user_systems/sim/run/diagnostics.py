@@ -12,6 +12,8 @@ from cluster.user_systems.sim.disk.machine import Machine, list_first
 from cluster.user_systems.sim.runtimes.base import Runtime
 
 FSYNC_NOTE: Final = "fsync"  # the key of a note that does not apply to a sweep in which another seed lost power
+UNTESTED_POWER_NOTE: Final = "untested power"  # the key of a note that makes a sweep vacuous
+_USE_NATIVE: Final = "pass --runtime native, which needs x86-64 Linux, or use crash instead of power"
 
 
 def save_log(node: str, lines: Sequence[str]) -> str:
@@ -41,10 +43,14 @@ def list_disk_notes(runtime: Runtime, machines: Iterable[Machine], verbs: Contai
     """Return what the injected faults, which have these verbs, did not test. The keys identify the notes."""
     if "crash" not in verbs and "power" not in verbs:
         return {}
-    if runtime.untested_fsync_note:
-        return {runtime.name: runtime.untested_fsync_note}
     if "power" not in verbs:
-        return {FSYNC_NOTE: "a crash keeps all written data, so fsync was not tested; add power to --faults"}
+        options = " and pass --runtime native" if runtime.untested_fsync_note else ""
+        return {FSYNC_NOTE: f"a crash keeps all written data, so fsync was not tested; add power to --faults{options}"}
+    if runtime.untested_fsync_note:
+        return {UNTESTED_POWER_NOTE: f"{runtime.untested_fsync_note}; {_USE_NATIVE}"}
     paths = sorted({path for each in machines if each.disk for path in each.disk.pinned_paths})
-    reason = runtime.pinning_reasons
-    return {"pinned": f"power loss left these files intact ({reason}): {list_first(paths)}"} if paths else {}
+    if not paths:
+        return {}
+    text = f"power loss left these files intact ({runtime.pinning_reasons}): {list_first(paths)}"
+    # The native runtime misses only what no runtime can follow, such as the index that SQLite maps beside its log.
+    return {"pinned": text} if runtime.reports_byte_ranges else {UNTESTED_POWER_NOTE: f"{text}; {_USE_NATIVE}"}

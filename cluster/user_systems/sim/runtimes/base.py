@@ -57,7 +57,7 @@ class Runtime(msgspec.Struct, frozen=True):
     # The signal that makes a hung node print its stack, and a part of the response
     stack_request: ClassVar[tuple[signal.Signals, bytes] | None] = (signal.SIGINT, b"KEYBOARD_INTERRUPT")
     untested_fsync_note: ClassVar[str] = ""  # set if a power loss can lose nothing
-    pinning_reasons: ClassVar[str] = f"written by native code, mapped, or over {FILE_BYTES_MAX >> 20} MiB"
+    pinning_reasons: ClassVar[str] = f"written or synced by native code, mapped, or over {FILE_BYTES_MAX >> 20} MiB"
 
     def build_launch(self, node: str, settings: dict[str, str]) -> tuple[Sequence[str], dict[str, str]]:
         """Return the command line and the environment of a fresh process."""

@@ -18,7 +18,7 @@ from cluster.text.phrases import format_count, join_words
 from cluster.user_systems.sim.disk.machine import list_first
 from cluster.user_systems.sim.plan import SweepPlan
 from cluster.user_systems.sim.repros.repro import ProgramIdentity
-from cluster.user_systems.sim.run.diagnostics import FSYNC_NOTE
+from cluster.user_systems.sim.run.diagnostics import FSYNC_NOTE, UNTESTED_POWER_NOTE
 from cluster.user_systems.sim.run.outcome import Extension, ProgramOutcome
 from cluster.user_systems.sim.run.outcome import Finding as RunFinding
 from cluster.user_systems.sim.run.reach import Situation
@@ -126,7 +126,11 @@ def build_program_report(
     if verdict.code is ExitCode.INTERRUPTED:
         verdict = replace(verdict, reason=f"{failure}{verdict.reason}, while {totals.activity}")
     tests_power = totals.faults["power"] or "power" in plan.fault_kinds
-    notes = [_describe_remark(seeds) for code, seeds in totals.notes.items() if code != FSYNC_NOTE or not tests_power]
+    notes = [
+        _describe_remark(seeds)
+        for code, seeds in totals.notes.items()
+        if (code != FSYNC_NOTE or not tests_power) and seeds.text != verdict.reason
+    ]
     if verdict.code is ExitCode.PASS and not any(each.code == "leader_unchanged" for each in warnings):
         notes += _list_failover_notes(plan, totals)
     if verdict.code is ExitCode.PASS and plan.options.servers and "power" in plan.fault_kinds and not plan.exploration:
@@ -228,6 +232,8 @@ def _describe_untested_faults(plan: SweepPlan, totals: ProgramTotals) -> list[st
     texts += [f"the action {name} never succeeded: {totals.action_failures[name].text}" for name in failed]
     if missing:
         texts.append(f"no seed injected {join_words(missing, 'or')}; run more --seeds, or shorten --faults")
+    if spared := totals.notes.get(UNTESTED_POWER_NOTE):
+        texts.append(spared.text)
     return texts
 
 

@@ -306,7 +306,7 @@ def test_defective_storage_loses_an_element(arguments, faults, detail):
 def test_correct_storage_survives_crashes_and_power_loss(kind, seed_count):
     outcomes = list(run_seeds(kind, "crash,power", seed_count))
     assert {outcome.verdict for outcome in outcomes} - {"vacuous"} == {"pass"}
-    assert any(": db" in outcome.notes.get("pinned", "") for outcome in outcomes) == (kind == "sqlite")
+    assert any(": db" in outcome.notes.get("untested power", "") for outcome in outcomes) == (kind == "sqlite")
 
 
 def test_keeping_the_last_lost_write_removes_the_failure():
