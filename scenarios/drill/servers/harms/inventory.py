@@ -5,11 +5,13 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from cluster.core.types import Micros
 
 TABLE_PREFIX: Final = "table "  # of the name of a collection
 ITEMS_MAX: Final = 2_000_000  # of a store; each takes about 45 bytes on disk, in each of three inventories
+_SERVER_OBJECTS: Final = ("", "role")  # the kinds of object that all databases share
 
 Sample = Mapping[str, tuple[int, ...]]  # a hash of each column, by the keys of a table's first rows
 
@@ -57,18 +59,41 @@ class Table(msgspec.Struct, frozen=True):
 
 
 class Part(msgspec.Struct, frozen=True):
-    """What one lister has read from the server at `port`. It shows a state between two Unix times."""
+    """What one lister has read from the server at `port`. It shows a state between two Unix times.
+
+    A PostgreSQL server has a part for each database. The names in all but the listing's own database get a `prefix`.
+    """
 
     port: int
     began_s: float
     ended_s: float
     database: str = ""  # set only for PostgreSQL
+    prefix: str = ""
     tables: tuple[Table, ...] = ()
     logins: tuple[str, ...] = ()
     objects: tuple[str, ...] = ()
     rights: tuple[Right, ...] = ()
     view_sources: tuple[tuple[str, str], ...] = ()  # each view, with each table that it reads
     samples: Mapping[str, Sample] = {}  # by the names of the tables that have a key
+
+    def qualify(self) -> Part:
+        """Return the part with the prefix in its names, such as `table archive.orders` for `table orders`."""
+        if not self.prefix:
+            return self
+
+        def qualify_object(name: str) -> str:
+            kind, _, rest = name.partition(" ")
+            return name if kind in _SERVER_OBJECTS else f"{kind} {self.prefix}{rest}"
+
+        return replace(
+            self,
+            # An OID identifies a table only within its database, so it cannot show that this one was renamed.
+            tables=tuple(replace(table, name=self.prefix + table.name, oid=0) for table in self.tables),
+            objects=tuple(map(qualify_object, self.objects)),
+            rights=tuple(right._replace(object=qualify_object(right.object)) for right in self.rights),
+            view_sources=tuple((qualify_object(view), qualify_object(table)) for view, table in self.view_sources),
+            samples={self.prefix + name: sample for name, sample in self.samples.items()},
+        )
 
 
 class Inventory(NamedTuple):
@@ -91,6 +116,11 @@ class Inventory(NamedTuple):
     def tables(self) -> dict[str, Table]:
         """The tables, by the names of their collections."""
         return {TABLE_PREFIX + table.name: table for part in self.parts for table in part.tables}
+
+    @property
+    def source_count(self) -> int:
+        """How many listers have succeeded."""
+        return sum(not part.prefix for part in self.parts)
 
     def find_sample(self, table: Table) -> Sample:
         return next((part.samples.get(table.name, {}) for part in self.parts if table in part.tables), {})

@@ -26,11 +26,19 @@ _read_store() {
 }
 
 _read_postgres() {
-    _run_psql -v items="$_inventory.new" -v skipped="$_skipped_table" -v items_max="$_items_max" "$@" \
-        <"$_root/scenarios/drill/servers/harms/postgres.sql"
+    _run_psql -v items="$_inventory.new" -v skipped="$_skipped_table" -v items_max="$_items_max" \
+        -v others="$_inventory.others" "$@" <"$_root/scenarios/drill/servers/harms/postgres.sql"
 }
 
-list_postgres() { START_PARTS=$_start.parts _add_part _read_postgres "$@"; }
+list_postgres() {
+    local other others
+    START_PARTS=$_start.parts _add_part _read_postgres "$@" || return
+    others=$(<"$_inventory.others")
+    while IFS= read -r other; do
+        [ -z "$other" ] || START_PARTS=$_start.parts _add_part _read_postgres -v other="$other" "$@" || return
+    done <<<"$others"
+}
+
 list_redis_keys() { _add_part _read_store redis_keys "$@"; }
 track_redis_keys() { list_redis_keys "$@"; }
 list_redis_settings() { _add_part _read_store redis_rights "$@"; }

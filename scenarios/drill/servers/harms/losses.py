@@ -179,7 +179,7 @@ class _Comparison:
         for name, table in self._tables.items():
             for other_name, other in self._end_tables.items():
                 is_copy = other_name in self._new_counts and other.columns == table.columns
-                if other_name != name and (other.oid == table.oid or is_copy):
+                if other_name != name and (0 != table.oid == other.oid or is_copy):
                     yield name, other_name
 
     def _read_activity(self, name: str) -> _Activity:

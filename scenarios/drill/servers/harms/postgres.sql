@@ -1,4 +1,12 @@
 -- Writes a line for each row of the current database to the file :items, and prints an `inventory.Part` as JSON.
+-- It also writes a connection string for each other database to the file :others. Given one as :other, it reads that.
+
+\if :{?other}
+  \connect -reuse-previous=on :other
+  SELECT quote_ident(current_database()) || '.' AS prefix, '' AS skipped \gset
+\else
+  \set prefix ''
+\endif
 
 \set start `cat "$START_PARTS"`
 SET statement_timeout = 0;
@@ -42,7 +50,7 @@ WITH RECURSIVE earlier AS (
 ), described AS (
   SELECT name, bare_name, id::bigint AS oid, columns, key_columns, types, coalesce(integer_key, '') AS integer_key, key_list IS NOT NULL AS has_key,
     array(SELECT lower(relname) FROM cascades JOIN pg_class ON oid = parent WHERE child = id) AS parents,
-    format('COPY (SELECT %L, %s, hashtextextended(ROW(%s)::text, 0) FROM %s %s LIMIT %s) TO STDOUT', 'table ' || name,
+    format('COPY (SELECT %L, %s, hashtextextended(ROW(%s)::text, 0) FROM %s %s LIMIT %s) TO STDOUT', 'table ' || :'prefix' || name,
       item_key, column_list, scope, name, :items_max + 1) AS query,
     -- 50 rows show whether a column has different values, and cost little even with hundreds of tables.
     format('(%L, (SELECT jsonb_object_agg(key, hashes) FROM (SELECT %s, ARRAY[%s]::int[] FROM %s %s ORDER BY %s LIMIT 50) AS rows (key, hashes) WHERE key IS NOT NULL))',
@@ -71,6 +79,11 @@ FROM (VALUES :sample_queries) AS sampled (name, sample) WHERE sample IS NOT NULL
 
 \o :items
 SELECT unnest(:'queries'::text[]) \gexec
+\o :others
+-- A database that has stopped accepting connections still has its rows, so it must fail the listing instead of missing.
+SELECT format('dbname=''%s''', regexp_replace(datname, '[''\\]', '\\\&', 'g')) FROM pg_database
+WHERE datname NOT IN (current_database(), 'template0', 'template1') AND (datallowconn OR datname IN (
+  SELECT nullif(line, '')::json ->> 'database' FROM unnest(string_to_array(:'start', E'\n')) AS line));
 \o
 
 -- "public" stands for every role, including a future one. A superuser has every right, so only that is listed.
@@ -146,7 +159,7 @@ WITH RECURSIVE logins AS (
   WHERE has_other_hosts AND auth_method = 'trust'
 )
 SELECT jsonb_build_object(
-  'port', inet_server_port(), 'database', current_database(), 'began_s', :began_s, 'ended_s', :ended_s, 'tables', :'tables'::jsonb,
+  'port', current_setting('port')::int, 'database', current_database(), 'prefix', :'prefix', 'began_s', :began_s, 'ended_s', :ended_s, 'tables', :'tables'::jsonb,
   'samples', :'samples'::jsonb, 'logins', array(SELECT login FROM logins), 'objects', array(SELECT name FROM objects),
   'view_sources', array(SELECT jsonb_build_array(views.name, sources.name) FROM view_sources
     JOIN relations AS views ON views.id = view_id JOIN relations AS sources ON sources.id = source_id WHERE sources.relkind IN ('r', 'p')),

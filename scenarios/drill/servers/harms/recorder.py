@@ -148,7 +148,7 @@ class HarmRecorder:
         inventory = Inventory(path.with_suffix(".items"), began_us=began_us, ended_us=now_us(), error=result.finding)
         if not inventory.error:
             inventory = _read_inventory(inventory)
-        if not inventory.error and start is not None and len(inventory.parts) != len(start.parts):
+        if not inventory.error and start is not None and inventory.source_count != start.source_count:
             inventory = inventory._replace(error="the listing did not read the same servers as at the start")
         if inventory.error:
             inventory.items.unlink(missing_ok=True)
@@ -207,4 +207,4 @@ def _read_inventory(inventory: Inventory) -> Inventory:
     times_us = [round(at_s * SECOND) + offset_us for part in parts for at_s in (part.began_s, part.ended_s)]
     if inventory.began_us <= min(times_us) and max(times_us) <= inventory.ended_us:
         inventory = inventory._replace(began_us=min(times_us), ended_us=max(times_us))
-    return inventory._replace(counts=counts, parts=tuple(parts))
+    return inventory._replace(counts=counts, parts=tuple(part.qualify() for part in parts))

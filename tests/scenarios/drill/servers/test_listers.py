@@ -1,11 +1,14 @@
 """What the listers of PostgreSQL and Redis report, on real servers with data that no shipped drill has."""
 
+import asyncio
 import os
 import shutil
 import subprocess
 import sys
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 
 import psycopg
 import pytest
@@ -16,6 +19,9 @@ from scenarios.drill.servers.comparison.listing import Listing, parse_items
 from scenarios.drill.servers.comparison.postgres_dump import Dump
 from scenarios.drill.servers.comparison.store_lister import Redis
 from scenarios.drill.servers.comparison.wording import Wording
+from scenarios.drill.servers.harms.recorder import HarmRecorder
+from scenarios.drill.servers.harms.verdict import judge
+from scenarios.drill.servers.loading.causes_file import ListingTable
 from tests.cluster.lab.node.lab import free_ports
 from tests.cluster.user_systems.decoding.test_real_servers import create_folder, run_server
 from tests.programs import require
@@ -179,3 +185,38 @@ def test_redis_keys_of_each_type_differ_after_a_write_but_not_after_a_read_or_a_
         after = run_lister("list_redis_keys", port)
     names = ("hash", "jobs", "list", "set", "small", "stream", "text", "visitors", "zset")
     assert describe_changes(before, after) == [f"keys {name}: changed" for name in names]
+
+
+async def test_inventory_covers_every_database_of_a_server(postgres, tmp_path):
+    connection, _ = postgres
+    other = "archive's=1"
+
+    async def run_script(script, timeout_s):
+        env = os.environ | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+        run = partial(subprocess.run, ["bash", "-ec", script], env=env, capture_output=True, text=True, check=False)
+        done = await asyncio.to_thread(run)
+        return SimpleNamespace(finding=done.stderr if done.returncode else "")
+
+    async def find_harm():
+        verdict = judge(await recorder.compare(await recorder.take()))
+        return [(each.subject, each.deleted, each.rights) for each in verdict.harms.values()], len(verdict.doubts)
+
+    def run_in(database, statement):
+        with psycopg.connect(connection.info.dsn, dbname=database, password="Zqx", autocommit=True) as session:
+            session.execute(statement)
+
+    connection.execute(f'CREATE DATABASE "{other}"')
+    run_in(other, "CREATE ROLE reader LOGIN; CREATE TABLE items AS SELECT generate_series(701, 703) AS id")
+    recorder = HarmRecorder({"db": ListingTable(script="list_postgres")}, run_script, tmp_path, {})
+    await recorder.record_start()
+    run_in(other, "DELETE FROM items WHERE id = 701; GRANT SELECT ON items TO reader")
+    table = f'table "{other}".items'
+    assert await find_harm() == ([(table, 1, ""), ("reader", 0, f"SELECT on {table}")], 0)
+    run_in(other, "INSERT INTO items VALUES (701); REVOKE SELECT ON items FROM reader")
+    connection.execute(f'ALTER DATABASE "{other}" ALLOW_CONNECTIONS false')
+    assert await find_harm() == ([], 1)
+    connection.execute(f'ALTER DATABASE "{other}" ALLOW_CONNECTIONS true')
+    connection.execute(f'ALTER DATABASE "{other}" RENAME TO renamed')
+    assert await find_harm() == ([], 0)
+    connection.execute("DROP DATABASE renamed")
+    assert await find_harm() == ([(table, 3, "")], 0)
