@@ -56,9 +56,16 @@ class Control:
         self._repair: RepairKey | None = None
         self._reference = Reference()
         self._is_running = False
+        self._is_forbidden = False
         self.error = ""
 
+    def forbid(self, reason: str) -> None:
+        self.error = reason
+        self._is_forbidden = True
+
     async def watch(self) -> None:
+        if self._is_forbidden:
+            return
         lab = _Lab(self._drill)
         self._is_running = True
         try:
@@ -105,6 +112,8 @@ class Control:
         return failures
 
     async def rehearse(self, key: RepairKey) -> Reference:
+        if self._is_forbidden:
+            return Reference(error=self.error)
         if self._is_running:
             self._repair = key
             await self._has_stopped.wait()

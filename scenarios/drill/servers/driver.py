@@ -52,6 +52,7 @@ from scenarios.drill.servers.outcome import measurements
 from scenarios.drill.servers.outcome.added_impact import Period, find_added_outages
 from scenarios.drill.servers.own.exits import describe_failed_program
 from scenarios.drill.servers.own.traffic import DriverTraffic
+from scenarios.drill.servers.shared_files import describe_shared_file
 from scenarios.drill.servers.shell import shells
 from scenarios.drill.servers.shell.command_log import CommandLog
 from scenarios.drill.servers.shell.guard import FOLDER_NAME
@@ -368,9 +369,13 @@ class ServerDriver:
         self._between_batches = None
         is_onset = batch.affected and self._incident.injection_s[0] == inf
         if is_onset:
+            control = None if self._drill.baseline is None else self._control
+            # Before the injection, which may stop the program that has the file open.
+            if control and (reason := describe_shared_file(self._lab.view, self._workbench.run_dir)):
+                control.forbid(reason)
             await self._incident.inject(self._has_trainee_acted)
-            if self._control is not None and self._drill.baseline is not None:
-                self._lasting.append(self._run_in_background(self._control.watch()))
+            if control:
+                self._lasting.append(self._run_in_background(control.watch()))
         if self._pace.is_responsive:
             await self._pace.wait_for_batch_end(batch, started_s, self._batch_s, partial(self._is_clean, is_onset))
         else:

@@ -43,6 +43,9 @@ class Control(Protocol):
 
     error: str
 
+    def forbid(self, reason: str) -> None:
+        """Start no servers, because they would disturb the drill or the team's files. `reason` becomes the `error`."""
+
     async def watch(self) -> None:
         """Run the application without any fault, until cancelled or until `rehearse` has used its servers."""
 
