@@ -105,6 +105,40 @@ async def test_loss_without_udp_is_reported(labs):
     assert any("dropped nothing; in real time it applies only to UDP" in warning for warning in list_warnings(lab))
 
 
+# In a directory, it listens on one Unix socket, and connects to another or to the same one.
+UNIX_SERVER = """
+[server.%s]
+ports = ["main"]
+depends_on = %s
+command = ["{python}", "-ISc", '''
+import os, socket, sys
+os.chdir(sys.argv[1])
+listener, client = socket.socket(socket.AF_UNIX), socket.socket(socket.AF_UNIX)
+listener.bind(sys.argv[2])
+listener.listen()
+client.connect(sys.argv[3])
+ready = socket.create_server(("127.0.0.1", int(sys.argv[4])))
+accepted = []
+while True: accepted.append(listener.accept())
+''', "%s", "%s", "%s", "{main}"]
+"""
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("network", ["", pytest.param(PRIVATE, marks=needs_namespaces)], ids=["proxies", "private"])
+async def test_unix_socket_across_a_partition_is_reported(labs, network, runtime):
+    servers = [
+        ("db", "[]", runtime, "db.sock", "db.sock"),
+        ("app", '["db"]', runtime, "app.sock", "db.sock"),
+        ("other", '["app"]', "{data}", "db.sock", "db.sock"),
+    ]
+    lab = await start_text(labs, network + "".join(UNIX_SERVER % server for server in servers))
+    await apply(lab, "partition db | app | other")
+    reason = (await finish(lab)).traffic.result.vacuous_reason
+    assert reason.startswith("app bypasses the partition: it is connected to db by the Unix socket db.sock;")
+    assert [warning for warning in list_warnings(lab) if "Unix" in warning] == [reason]
+
+
 @needs_namespaces
 async def test_nothing_bypasses_a_fault_on_a_private_network(labs):
     lab = await start_text(labs, PRIVATE + SERVERS)

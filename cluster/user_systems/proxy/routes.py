@@ -46,7 +46,10 @@ class Network:
     ) -> None:
         self.owner = owner
         self._create_socket = create_socket
-        self._lookup = open_lookup(create_socket) if owner and supports_socket_lookup() else None
+        self._lookup = self.open_lookup() if owner and supports_socket_lookup() else None
+
+    def open_lookup(self) -> socket.socket:
+        return open_lookup(self._create_socket)
 
     def create_tcp_socket(self) -> socket.socket:
         return self._create_socket(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP)

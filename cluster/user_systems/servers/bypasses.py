@@ -1,4 +1,4 @@
-"""Detects TCP connections and UDP that bypass the proxies, and so a network fault. Private networks have no bypass.
+"""Detects traffic that bypasses the proxies, and so a network fault. On private networks, only a Unix socket can.
 
 Traffic that bypasses a partition makes the run vacuous. Traffic that bypasses another fault, or that only might exist,
 causes a warning.
@@ -10,7 +10,8 @@ UDP port, so a port whose proxy has carried a datagram is trusted, unless a sock
 import asyncio
 import socket
 import time
-from collections.abc import Container, Iterable, Mapping
+from collections import defaultdict
+from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
@@ -21,6 +22,7 @@ from cluster.core.types import NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.runtime.platform.socket_owners import access_descriptors
 from cluster.runtime.platform.sockets import ephemeral_ports
+from cluster.runtime.platform.unix_sockets import UnixSocket, UnixSocketTable
 from cluster.user_systems.protocol.control import ProblemKind
 from cluster.user_systems.protocol.outbox import Outbox
 from cluster.user_systems.proxy.routes import Route
@@ -46,6 +48,12 @@ class UdpSocket(NamedTuple):
     server: NodeId
     port: int
     remote_port: int
+
+
+class UnixConnection(NamedTuple):
+    caller: NodeId
+    target: NodeId
+    path: str
 
 
 class Sockets(NamedTuple):
@@ -80,6 +88,24 @@ def sample_sockets(groups: Mapping[int, NodeId]) -> Sockets:
         if (target, port) in listening and (caller := owners.get((caller_port, port), target)) != target
     }
     return Sockets(sorted(direct), sorted(udp))
+
+
+def sample_unix_connections(groups: Mapping[int, NodeId], lookups: Iterable[socket.socket]) -> list[UnixConnection]:
+    """Return the connections between different servers. `lookups` are those of `UnixSocketTable`."""
+    table = UnixSocketTable(lookups)
+    sockets: list[tuple[NodeId, UnixSocket]] = []
+    for group, processes in find_members(groups).items():
+        for process in processes:
+            with suppress(OSError, psutil.Error), access_descriptors(process.pid):
+                sockets += ((groups[group], each) for each in table.list_sockets(process))
+    owners = defaultdict[str, set[NodeId]](set)
+    for server, each in sockets:
+        owners[each.id].add(server)
+    connections = set()
+    for caller, each in sockets:
+        if each.peer_path and caller not in owners[each.peer_id]:
+            connections |= {UnixConnection(caller, target, each.peer_path) for target in owners[each.peer_id]}
+    return sorted(connections)
 
 
 def find_udp_receiver(
@@ -117,6 +143,7 @@ class BypassDetector:
 
     `pids` maps each running server to its process group ID. The caller keeps it up to date. `names` has the servers'
     display names. `relayed_ports` has the servers' ports whose proxies have carried UDP, and is also kept up to date.
+    `lookups` has a result of `open_lookup` for each network, where the system has them.
 
     Attributes:
         is_busy: Whether a sample is due or in progress.
@@ -129,7 +156,12 @@ class BypassDetector:
         routes: Iterable[Route],
         relayed_ports: Container[int],
         outbox: Outbox,
+        *,
+        lookups: Sequence[socket.socket],
+        has_private_networks: bool,
     ) -> None:
+        self._lookups = lookups
+        self._has_private_networks = has_private_networks
         self._names = names
         self._pids = pids
         self._endpoint_by_port = {route.target_port: route.endpoint for route in routes}
@@ -165,15 +197,22 @@ class BypassDetector:
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._has_changed.wait(), interval_s if pairs else None)
 
+    def close(self) -> None:
+        for lookup in self._lookups:
+            lookup.close()
+
     def report_unused_proxies(self) -> None:
         """Report the UDP ports whose proxies carried no datagram. Call this at the end, since they may be used late."""
         for pair, sockets in self._doubts.items():
             self._report_udp(pair, sockets, self._relayed_ports)
 
     async def _sample(self, pairs: set[_FaultyPair]) -> None:
-        sockets = await asyncio.to_thread(sample_sockets, {pid: node for node, pid in self._pids.items()})
+        groups = {pid: node for node, pid in self._pids.items()}
+        sockets = Sockets([], []) if self._has_private_networks else await asyncio.to_thread(sample_sockets, groups)
+        unix_connections = await asyncio.to_thread(sample_unix_connections, groups, self._lookups)
         for pair in sorted(pairs, key=lambda pair: sorted(pair.endpoints)):
             is_direct = self._report_direct_connection(pair, sockets.direct)
+            is_direct = is_direct or self._report_unix_connection(pair, unix_connections)
             if is_direct or self._report_udp(pair, sockets.udp, self._endpoint_by_port):
                 self._reported.add(pair)
             elif find_udp_receiver(sockets.udp, pair.endpoints, self._relayed_ports):
@@ -186,10 +225,24 @@ class BypassDetector:
                     f"{self._names[caller]} bypasses the {pair.noun}: it is connected directly to port {port} of "
                     f"{self._names[target]}; {self._advise(caller, target, port)}"
                 )
-                kind = ProblemKind.BYPASS if pair.is_partitioned else ProblemKind.WARNING
-                self._outbox.report_problem(caller, f"bypass {target} {kind}", text, kind)
+                self._report_connection(pair, caller, target, text)
                 return True
         return False
+
+    def _report_unix_connection(self, pair: _FaultyPair, connections: list[UnixConnection]) -> bool:
+        for caller, target, path in connections:
+            if pair.endpoints == {caller, target}:
+                text = (
+                    f"{self._names[caller]} bypasses the {pair.noun}: it is connected to {self._names[target]} by the "
+                    f"Unix socket {path}; connect them by TCP, or start both with one server's command"
+                )
+                self._report_connection(pair, caller, target, text)
+                return True
+        return False
+
+    def _report_connection(self, pair: _FaultyPair, caller: NodeId, target: NodeId, text: str) -> None:
+        kind = ProblemKind.BYPASS if pair.is_partitioned else ProblemKind.WARNING
+        self._outbox.report_problem(caller, f"bypass {target} {kind}", text, kind)
 
     def _advise(self, caller: NodeId, target: NodeId, port: int) -> str:
         name = self._names[target]

@@ -20,7 +20,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
 from cluster.runtime.platform.packet_drops import supports_packet_drops
-from cluster.runtime.platform.socket_owners import list_listening_ports, list_udp_ports
+from cluster.runtime.platform.socket_owners import list_listening_ports, list_udp_ports, supports_socket_lookup
 from cluster.server_file.tokens import add_parts
 from cluster.telemetry.control import SetRate
 from cluster.telemetry.event_types.traffic import TrafficCounted
@@ -101,11 +101,12 @@ class ServerRouter:
             passwords=add_parts(router.secrets),
             suites=kind_of(file).suites if spec.options.is_cell else (),
         )
+        networks = self._connect_to_keeper() if file.needs_namespaces else []
         self._proxy = ServerProxy(
             tasks,
             router.create_rng("network"),
             allow_other_users=file.allow_other_users,
-            private_networks=self._connect_to_keeper() if file.needs_namespaces else (),
+            private_networks=networks,
             tap=self._tap if file.is_application else None,
         )
         self._cluster = ServerCluster(
@@ -128,7 +129,15 @@ class ServerRouter:
         router.stderr_log.take_state_line = self._take_state_line
         self._adapter_nodes = {control.adapter_process_name(node): node for node in spec.nodes}
         routes = [Route(*route) for route in spec.proxies]
-        self._bypasses = BypassDetector(spec.names, router.pids, routes, self._proxy.datagrams.used_ports, outbox)
+        self._bypasses = BypassDetector(
+            spec.names,
+            router.pids,
+            routes,
+            self._proxy.datagrams.used_ports,
+            outbox,
+            lookups=[network.open_lookup() for network in (Network(), *networks) if supports_socket_lookup()],
+            has_private_networks=bool(_list_private_nodes(spec)),
+        )
         self._finish_request_id: int | None = None
         for route in routes:
             self._proxy.listen(route)
@@ -212,6 +221,7 @@ class ServerRouter:
     def close(self) -> None:
         self._cluster.close()
         self._proxy.close()
+        self._bypasses.close()
 
     # ---- the supervisor ---------------------------------------------------------------------------------------------
 
@@ -239,8 +249,7 @@ class ServerRouter:
 
     def _set_plan(self, plan: FaultPlan, links: tuple[LinkFault, ...]) -> None:
         self._proxy.set_faults(links)
-        if not _list_private_nodes(self._spec):
-            self._bypasses.set_plan(plan)
+        self._bypasses.set_plan(plan)
         if any(link.blackhole for link in links) and not supports_packet_drops():
             self._outbox.report_problem("", "blackhole", _NO_BLACKHOLE, control.ProblemKind.WARNING)
         for node in self._spec.nodes:

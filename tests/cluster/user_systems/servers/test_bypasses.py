@@ -1,8 +1,12 @@
-"""Which UDP sockets count as a way around a fault between two servers."""
+"""Which UDP and Unix sockets count as a way around a fault between two servers."""
+
+from types import SimpleNamespace
 
 import pytest
 
+from cluster.runtime.platform import unix_sockets
 from cluster.runtime.platform.sockets import ephemeral_ports
+from cluster.user_systems.servers import bypasses
 from cluster.user_systems.servers.bypasses import UdpSocket, find_udp_receiver
 
 HIGH = ephemeral_ports()[0]
@@ -23,3 +27,18 @@ GOSSIP = UdpSocket("n1", 7946, 0)
 )
 def test_udp_receiver(sockets, expected):
     assert find_udp_receiver(sockets, frozenset(("n1", "n2"))) == expected
+
+
+def test_unix_connection_is_found_by_its_path_on_macos(monkeypatch):
+    def build_process(*addresses):
+        sockets = [SimpleNamespace(laddr=local, raddr=remote) for local, remote in addresses]
+        return SimpleNamespace(pid=0, net_connections=lambda kind: sockets)
+
+    members = {
+        1: [build_process(("db.sock", ""), ("", ""))],
+        2: [build_process(("", "db.sock"), ("", "/var/run/syslog"), ("own.sock", ""))],
+        3: [build_process(("own.sock", "")), build_process(("", "own.sock"), ("", ""))],
+    }
+    monkeypatch.setattr(unix_sockets, "IS_LINUX", False)
+    monkeypatch.setattr(bypasses, "find_members", lambda groups: members)
+    assert bypasses.sample_unix_connections({1: "n1", 2: "n2", 3: "n3"}, []) == [("n2", "n1", "db.sock")]
