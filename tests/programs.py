@@ -77,6 +77,17 @@ def _find_native_runtime(_name: str) -> str | None:
     return None if explain_unavailable() else str(find_build().directory)
 
 
+def _find_cpu_counter(name: str) -> str | None:
+    from cluster.core.errors import EnvironmentFailed
+    from cluster.runtime.platform.cpu_time import check_cpu_counter
+
+    try:
+        check_cpu_counter()
+    except EnvironmentFailed:
+        return None
+    return name
+
+
 class Program(NamedTuple):
     """How to install a program on each system, and how to find its path from its name."""
 
@@ -118,6 +129,7 @@ PROGRAMS = {
     "nginx": Program("apt-get install nginx-light", "brew install nginx", _find_server),
     "node": Program("nvm install 26", "brew install node", partial(_find_release, (26,), "--version")),
     "openssl": Program("apt-get install openssl", "brew install openssl"),
+    "perf_event": Program("sysctl kernel.perf_event_paranoid=2", "not available", _find_cpu_counter),
     "oxlint": Program(_INSTALL_OXLINT, _INSTALL_OXLINT, _find_oxlint),
     "patroni": Program(_INSTALL_PATRONI, _INSTALL_PATRONI),
     "postgres": Program("apt-get install postgresql", "brew install postgresql@17", _find_postgres),

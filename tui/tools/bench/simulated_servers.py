@@ -1,6 +1,5 @@
 """Measures the speed and the memory of `faultline sim` with the shipped etcd and Redis files."""
 
-import os
 from contextlib import suppress
 from pathlib import Path
 
@@ -8,6 +7,7 @@ import psutil
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, SECOND, Micros
+from cluster.runtime.platform.cpu_time import check_cpu_counter, count_cpu_time
 from cluster.runtime.platform.memory import measure_proportional_bytes
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.user_systems.server_spec import count_default_clients
@@ -33,6 +33,7 @@ def measure_servers(report_progress: Progress, seeds: int = 4, duration_us: Micr
     for name, speed_min in _SPEED_TARGETS.items():
         try:
             file = load_simulated_servers(str(_EXAMPLES / f"{name}.toml"))
+            check_cpu_counter()
         except (UsageError, EnvironmentFailed) as error:
             skipped.append(f"  {name} skipped: {error}")
             continue
@@ -40,11 +41,11 @@ def measure_servers(report_progress: Progress, seeds: int = 4, duration_us: Micr
         options = add_servers(UserNodeOptions(command=()), file)
         plan = build_plan(options, file.nodes, count_default_clients(file), duration_us=duration_us)
         setups = [choose_setup(plan, seed) for seed in range(seeds)]
-        with open_servers(file) as program:
+        with count_cpu_time() as read_cpu_s, open_servers(file) as program:
             memory_mib = _measure_peak_bytes(program.launcher, setups[0]) / 2**20  # apart, because sampling is slow
-            began_cpu_s = sum(os.times()[:4])
+            began_cpu_s = read_cpu_s()
             simulated_us = sum(run_program(program.launcher, setup).virtual_us for setup in setups)
-            speed = simulated_us / SECOND / (sum(os.times()[:4]) - began_cpu_s)
+            speed = simulated_us / SECOND / (read_cpu_s() - began_cpu_s)
         figures = {"seeds": seeds, "simulated_s_per_cpu_s": round(speed, 3), "peak_memory_mib": round(memory_mib, 1)}
         document[f"{name}_simulation"] = figures
         rows.append((f"{name}.toml", f"{speed:.1f}", f"{memory_mib:,.0f}"))

@@ -6,7 +6,7 @@ from tests.programs import needs
 from tui.tools.bench.suites.app import measure
 
 
-@needs("native")
+@needs("native", "perf_event")
 @pytest.mark.exhaustive
 def test_both_commands_are_measured_on_the_shop():
     report = measure(lambda _: None, files=())

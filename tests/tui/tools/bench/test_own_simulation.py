@@ -22,7 +22,7 @@ def test_speed_is_reported_with_its_target():
     assert all(target.measured > 0 for target in report.targets)
 
 
-@needs("native", "etcd", "redis-server")
+@needs("native", "perf_event", "etcd", "redis-server")
 def test_servers_have_a_speed_and_a_peak_memory():
     report = measure_servers(lambda _: None, seeds=1, duration_us=SECOND)
     assert list(report.document) == ["etcd_simulation", "redis_simulation"]

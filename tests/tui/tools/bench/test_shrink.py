@@ -2,9 +2,11 @@
 
 import pytest
 
+from tests.programs import needs
 from tui.tools.bench.suites.shrink import Sample, build_report, measure
 
 
+@needs("perf_event")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("bug", "seed", "faults"), [("coarse-epoch", 2, 2), pytest.param("optimistic-ack", 1, 0, marks=pytest.mark.slow)]

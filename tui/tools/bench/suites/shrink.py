@@ -17,6 +17,7 @@ import msgspec
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes.cleaner import temporary_directory
+from cluster.runtime.platform.cpu_time import count_cpu_time
 from tui.tools.bench.parameters import ListOf
 from tui.tools.bench.planted_bugs import load_bugs
 from tui.tools.bench.report import Progress, Report, Target, table
@@ -77,7 +78,7 @@ def measure(
 
 
 def _run_seed(tree: Path, program: str, seed: int, jobs: int) -> Sample | None:
-    with temporary_directory("faultline-bench-") as directory:
+    with temporary_directory("faultline-bench-") as directory, count_cpu_time() as read_cpu_s:
         command = [sys.executable, "-P", "-m", "tui", "sim", "--json", f"--seeds={seed}..{seed}", f"--jobs={jobs}"]
         if bug := _BUGS.get(program):
             command += [sys.executable, str(bug.write_program(Path(directory))), f"-w{bug.workload}", f"-n{bug.nodes}"]
@@ -85,9 +86,8 @@ def _run_seed(tree: Path, program: str, seed: int, jobs: int) -> Sample | None:
         else:
             command.append(str(tree / "cluster" / "examples" / f"{program}.toml"))
         environment = os.environ | {"PYTHONPATH": str(tree)}
-        began_cpu_s = sum(os.times()[2:4])
         result = subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)
-        cpu_s = sum(os.times()[2:4]) - began_cpu_s
+        cpu_s = read_cpu_s()
     violations = json.loads(result.stdout or "{}").get("violations")
     if violations is None:
         raise EnvironmentFailed(f"cannot simulate {program} (see --programs): {result.stderr.strip()}")
