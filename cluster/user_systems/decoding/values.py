@@ -26,7 +26,6 @@ _IDENTIFYING_FIELD = re.compile(
 )
 _JSON_PART = re.compile(r'"(?>[^"\\]|\\.)*+"?|\d+|[\[\]{}]')
 _ENCODED_BODY = re.compile(rb'"[A-Za-z0-9+/=]{200,}+"')  # Celery's comes before the readable arguments
-_BINARY_START: Final = "<binary "  # of the placeholder for a binary value
 _BINARY = re.compile("[\0\ufffd]")
 # One character of a URL as it was sent: the escapes of a sequence of UTF-8, any other escape, or a plain character.
 _SENT_CHARACTER = re.compile(
@@ -149,16 +148,20 @@ def _find_value_end(document: str, start: int) -> int:
 
 def remove_ids(name: str) -> str:
     """Replace the IDs in a key or path with `?`."""
-    if name.startswith(_BINARY_START):
+    if _is_binary_placeholder(name):
         return "<binary>"
     return _join_ids(_replace_encoded_ids(name) if "%" in name else _ID.sub("?", name))
 
 
 def remove_ids_undecoded(name: str) -> str:
     """Return a key or path as repros up to format 14 have it: an escape such as `%20` counts as a part of an ID."""
-    if "%" not in name or name.startswith(_BINARY_START):
+    if "%" not in name or _is_binary_placeholder(name):
         return remove_ids(name)
     return _join_ids(_ID.sub("?", name.replace("%40", "@")))
+
+
+def _is_binary_placeholder(name: str) -> bool:
+    return name.startswith("<binary ")  # allow(prose): the placeholder for a binary value
 
 
 def _join_ids(name: str) -> str:
