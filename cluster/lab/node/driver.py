@@ -308,8 +308,8 @@ class Driver:
 
     def _handle(self, input: ReplicaInput | AwaitedCommand, node_us: Micros, lab_us: Micros) -> None:
         kind = type(input)
-        if kind is FromPeer:
-            self._round_trips.record_received(input.sender, input.message, lab_us)  # type: ignore[union-attr]
+        if type(input) is FromPeer:
+            self._round_trips.record_received(input.sender, input.message, lab_us)
         elif type(input) is FromGossip:
             if (sent_us := self._transport.echoes_us.pop(input.sender, None)) is not None:
                 self._round_trips.add_sample(input.sender, max(0, lab_us - sent_us))
