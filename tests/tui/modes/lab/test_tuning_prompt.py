@@ -10,6 +10,7 @@ from tests.tui.sample_raft_gossip import cut, healthy, spread
 from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.pair import selected_pair
 from tui.modes.lab.panes.gossip.epidemic import expect_delays
+from tui.modes.lab.panes.situations.settings import EFFECT_OF_TOLERANCE, EFFECT_OF_TUNING
 from tui.modes.lab.reducer import describe_undo
 from tui.modes.lab.state import LabState
 
@@ -75,9 +76,9 @@ def test_undo_names_the_newer_of_tuning_and_fault() -> None:
 @pytest.mark.parametrize(
     ("values", "effect"),
     [
-        ({"threshold": 12.0}, narrator.EFFECT_OF_TOLERANCE[0]),
-        ({"acceptable_pause_us": 0}, narrator.EFFECT_OF_TOLERANCE[1]),
-        ({"fanout": 1}, narrator.EFFECT_OF_TUNING["fanout"][1]),
+        ({"threshold": 12.0}, EFFECT_OF_TOLERANCE[0]),
+        ({"acceptable_pause_us": 0}, EFFECT_OF_TOLERANCE[1]),
+        ({"fanout": 1}, EFFECT_OF_TUNING["fanout"][1]),
         ({"timeout_us": 2000 * MS}, "This setting does not affect the detector in use (akka)."),
     ],
 )

@@ -28,8 +28,8 @@ from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links, highest_term, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem, explain_follower_lag, explain_stopped_process
-from tui.modes.lab.panes.narrator import narrate_overload, narrate_unstable_leadership
 from tui.modes.lab.panes.node_logs import compare_node_logs
+from tui.modes.lab.panes.situations.lab import narrate_overload, narrate_unstable_leadership
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states
 from tui.widgets.drawing.spans import count, duration, fit, fit_paragraphs, join_names, wrap_to_rows

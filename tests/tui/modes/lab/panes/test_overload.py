@@ -15,6 +15,7 @@ from tests.tui.row_text import lines
 from tests.tui.sample_views import NOW
 from tui.modes.lab.panes import narrator, why
 from tui.modes.lab.panes.causes import explain_disk_problem
+from tui.modes.lab.panes.situations.lab import narrate_unstable_leadership
 from tui.state import UiState
 
 LATE_TICKS = [e.SupervisorTick(NOW, 0, 90 * MS), e.SupervisorTick(NOW, 0, 410 * MS)]
@@ -132,6 +133,6 @@ def test_elections_after_a_restart_of_all_nodes_are_not_churn():
         e.RoleReported("n3", NOW + 10 * SECOND, "leader", 10, "n3", ""),
     ]
     view = fold_all(views.healthy(), outage)
-    assert narrator.narrate_unstable_leadership(view) is None
+    assert narrate_unstable_leadership(view) is None
     later = [e.RoleReported("n2", NOW + term * SECOND, "candidate", term, None, "") for term in (11, 12)]
-    assert "2 elections without a fault" in narrator.narrate_unstable_leadership(fold_all(view, later))[0]
+    assert "2 elections without a fault" in narrate_unstable_leadership(fold_all(view, later))[0]
