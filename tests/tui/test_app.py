@@ -16,7 +16,7 @@ from tests.tui.fake_session import FakePlayback, FakeSession
 from tests.tui.running_app import dashboard, painted, text_of, toasts, visible
 from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, up
 from tui.app import FaultlineApp
-from tui.modes.lab.controller import find_nearest_node
+from tui.modes.lab.selection import find_nearest_node
 from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
 from tui.widgets.rows import RowPane
