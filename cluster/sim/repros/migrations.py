@@ -25,6 +25,7 @@ def migrate(document: Document, version: int) -> Document:
     setup = add_defaults(document["setup"], gossip_revision=1)
     if setup.get("script"):
         setup = add_defaults(setup, script_revision=1)
+    # allow(prose): the stored syntax of a command
     if any(f"set {safeguard} " in str(setup.get("overrides")) for safeguard in SAFEGUARDS):
         setup = add_defaults(setup, checks_disabled_safeguards=True)
     return add_defaults(document, simulator_revision=0) | {"format": FORMAT, "setup": setup}
