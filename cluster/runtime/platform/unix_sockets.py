@@ -54,7 +54,7 @@ class UnixSocketTable:
         """Yield the sockets of a process. May raise `OSError` or `psutil.Error`."""
         if not IS_LINUX:
             for each in process.net_connections("unix"):
-                yield UnixSocket(str(each.laddr or ""), str(each.raddr or ""), str(each.raddr or ""))
+                yield UnixSocket(str(each.laddr), str(each.raddr), str(each.raddr))
             return
         folder = f"/proc/{process.pid}/fd"
         for descriptor in os.listdir(folder):

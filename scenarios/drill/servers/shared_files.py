@@ -11,12 +11,13 @@ from cluster.runtime.platform.socket_owners import access_descriptors
 from cluster.telemetry.view import ClusterView
 from cluster.user_systems.router.process_groups import find_members
 
+# allow(platform): these are only skipped, so a system need not have them
 _SYSTEM_FOLDERS = ("/dev", "/proc", "/sys")
 
 
 def describe_shared_file(view: ClusterView, run_dir: Path) -> str:
     """Name the first such file that a program has open, or return ""."""
-    private = [run_dir, *(server.data_dir for server in view.servers), view.lab.log_dir if view.lab else ""]
+    private = [str(run_dir), *(server.data_dir for server in view.servers), view.lab.log_dir if view.lab else ""]
     folders = [os.path.realpath(folder) for folder in (*private, *_SYSTEM_FOLDERS) if folder]
     names = {view.nodes[server.node].pid: server.name for server in view.servers}
     names.pop(0, None)  # a program that is not running

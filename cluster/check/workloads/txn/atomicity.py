@@ -118,7 +118,7 @@ def _find_cycle(successors: Mapping[int, Sequence[int]]) -> list[int]:
 
 
 def _build_anomaly(name: str, constraints: Sequence[_Constraint], cycle: Sequence[Transaction]) -> Anomaly:
-    transactions = {*cycle, *(each.earlier for each in constraints), *(each.reader for each in constraints)}
-    operations = tuple(each.operation for each in sorted(transactions, key=lambda transaction: transaction.node))
+    involved = {*cycle, *(each.earlier for each in constraints), *(each.reader for each in constraints)}
+    operations = tuple(each.operation for each in sorted(involved, key=lambda transaction: transaction.node))
     keys = dict.fromkeys(key for each in constraints for key in (each.seen_key, each.key))
     return Anomaly(name, operations, {"keys": [value_of(key) for key in keys]})
