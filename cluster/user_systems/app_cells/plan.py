@@ -2,7 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from enum import StrEnum
+from enum import IntEnum, StrEnum, auto
 from typing import Final
 
 import msgspec
@@ -37,6 +37,25 @@ class Column(StrEnum):
         return {Column.RESET: "reset inside", Column.CRASH: "crash after"}.get(self, self.value)
 
 
+class Priority(IntEnum):
+    """Cells run in this order, so that a table finds its first bug early.
+
+    The commonest bug is a write that has succeeded although its caller saw an error. The caller then repeats the write,
+    or omits what should follow it. The first four ranks are therefore the lost responses to recurring writes.
+    """
+
+    LOST_SERVICE_RESPONSE = auto()  # HTTP clients retry by themselves, and no transaction covers another service
+    LOST_COMMIT_RESPONSE = auto()  # most code assumes that an error has rolled the transaction back
+    LOST_DRIVER_RESPONSE = auto()  # also HTTP, but a driver was written for this test, so it tends to retry with care
+    LOST_WRITE_RESPONSE = auto()  # the others are numerous, and mostly the bookkeeping of a queue or a cache
+    WRITE = auto()  # any other quick fault at a write, which can leave a task half done
+    RESTART = auto()  # it finds data that was only in memory, and callers that do not reconnect
+    READ = auto()  # a read changes nothing, so only the handling of the error can be wrong
+    RESET = auto()  # only a client that reconnects in the middle of a transaction fails here
+    LONG_WRITE = auto()  # a pause or a late response costs twice as much as a quick fault, or far more in real time
+    LONG_READ = auto()
+
+
 _VERBS: Final = {
     Column.REQUEST_LOST: "lose-request",
     Column.RESPONSE_LOST: "lose-response",
@@ -52,6 +71,7 @@ _TAIL_MIN_US: Final[Micros] = SECOND  # the ending adds two more seconds of work
 _OCCURRENCE_INDEX: Final = 2
 _RESTART_AFTER_US: Final[Micros] = 2 * SECOND  # from the first request, by when a server has data to lose
 _AFTER_RESPONSE_US: Final[Micros] = MS  # by when a simulated caller has read it
+_RECURRING_COUNT_MIN: Final = 3  # a library sends many kinds of write once or twice, as it starts
 _IDLE_REPLIES_MAX: Final = 3  # a poll has one or two ways to find nothing
 
 
@@ -92,6 +112,7 @@ class Cell(msgspec.Struct, frozen=True, kw_only=True):
     row: Row
     column: Column
     fault: Fault
+    priority: Priority
     request: int = 0
     statement: int = 0
     opening: str = ""
@@ -169,7 +190,7 @@ def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence
         bypassed = [route for route in bypassed if any(_names(pattern, route) for pattern in only)]
     return Plan(
         rows=tuple(dict.fromkeys(cell.row for cell in cells)),
-        cells=tuple(sorted(cells, key=_rank)),
+        cells=tuple(sorted(cells, key=lambda cell: cell.priority)),
         gaps=tuple(gaps),
         request_count=sum(map(len, planner.kinds)),
         kind_count=len(planner.kinds),
@@ -212,11 +233,20 @@ def _sort_rows(cells: list[Cell]) -> list[Cell]:
     return sorted(cells, key=lambda cell: (callers.index(cell.row.caller), requests[cell.row]))
 
 
-def _rank(cell: Cell) -> tuple[bool, bool, bool, bool]:
-    """Run writes, then restarts, then reads. Most bugs follow a write, and few need a reset inside a transaction."""
-    is_read = bool(cell.row.caller) and not cell.row.may_write
-    takes_long = cell.column in (Column.RESPONSE_LATE, Column.PAUSE)
-    return takes_long, cell.column is Column.RESET, is_read, not cell.row.caller
+def _choose_priority(row: Row, column: Column, unit: Unit, *, is_from_driver: bool) -> Priority:
+    if column in (Column.RESPONSE_LATE, Column.PAUSE):
+        return Priority.LONG_WRITE if row.may_write else Priority.LONG_READ
+    if column is Column.RESET:
+        return Priority.RESET
+    if not row.may_write:
+        return Priority.READ
+    if column is not Column.RESPONSE_LOST or row.count < _RECURRING_COUNT_MIN:
+        return Priority.WRITE
+    if unit.last.http_status:
+        return Priority.LOST_DRIVER_RESPONSE if is_from_driver else Priority.LOST_SERVICE_RESPONSE
+    if unit.ending and unit.main.fate == "committed":
+        return Priority.LOST_COMMIT_RESPONSE
+    return Priority.LOST_WRITE_RESPONSE
 
 
 class _Planner:
@@ -345,7 +375,15 @@ class _Planner:
             for_us=self._lengths_us.get(column, 0),
             tail_us=self._tail_us,
         )
-        return Cell(row=row, column=column, fault=fault, request=request.id, statement=statement, opening=opening)
+        return Cell(
+            row=row,
+            column=column,
+            fault=fault,
+            priority=_choose_priority(row, column, unit, is_from_driver=self._servers[unit.source].is_driver),
+            request=request.id,
+            statement=statement,
+            opening=opening,
+        )
 
     # ---- restarts and gaps ------------------------------------------------------------------------------------------
 
@@ -359,7 +397,8 @@ class _Planner:
         for server in first_servers.values():
             at_us = self._choose_restart_us(server.node)
             fault = Fault(verb="crash", targets=(server.node,), at_us=at_us, for_us=_DOWN_US, tail_us=self._tail_us)
-            yield Cell(row=Row(caller="", target=server.name, label="restart"), column=Column.CRASH, fault=fault)
+            row = Row(caller="", target=server.name, label="restart")
+            yield Cell(row=row, column=Column.CRASH, fault=fault, priority=Priority.RESTART)
 
     def _choose_restart_us(self, node: NodeId) -> Micros:
         """Prefer the moment after the server has confirmed a write, which it may so far have only in memory."""

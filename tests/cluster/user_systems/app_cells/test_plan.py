@@ -34,9 +34,32 @@ def test_transaction_is_one_row_and_long_faults_run_last():
         "restart",
     ]
     columns = [cell.column for cell in plan.cells]
-    quick = [*["request lost", "response lost", "crash"] * 2, "crash", *["reset"] * 4]
+    quick = [*["response lost"] * 2, *["request lost", "crash"] * 2, "crash", *["reset"] * 4]
     assert columns == [*quick, *["response late", "pause", "pause"] * 2]
     assert (plan.request_count, plan.kind_count, plan.gaps) == (10, 2, ())
+
+
+def test_lost_responses_to_recurring_writes_run_first():
+    def send(path, source):
+        request = f"POST {path} HTTP/1.1\r\nContent-Length: 0\r\n\r\n"
+        traffic.talk(request.encode(), b"HTTP/1.1 204 OK\r\n\r\n", source=source)
+
+    traffic = Traffic()
+    traffic.call("SET", "started", "1")
+    for _ in range(3):
+        traffic.call("GET", "price", reply=b"$1\r\n7\r\n")
+        traffic.call("SET", "heartbeat", "1")
+        send("/orders", USER)
+        traffic.transact(DEBIT)
+        send("/charges", WORKER)
+    assert [cell.describe() for cell in traffic.plan().cells[:6]] == [
+        "worker to db: POST /charges: response lost",
+        "worker to db: UPDATE accounts; COMMIT: response lost",
+        "user to db: POST /orders: response lost",
+        "worker to db: SET heartbeat: response lost",
+        "worker to db: SET started: request lost",
+        "worker to db: SET started: response lost",
+    ]
 
 
 def test_lost_commit_strikes_only_its_own_transaction_and_leaves_its_writes_uncommitted():
