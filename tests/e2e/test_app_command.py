@@ -12,6 +12,7 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
+from cluster.user_systems.sim.search import lateness
 from tests.cluster.sim.sweep.test_dask_engine import farm
 from tests.e2e.cli_process import ROOT, environment, faultline
 from tests.programs import needs
@@ -289,8 +290,28 @@ def test_interrupt_keeps_the_finished_cells(runtime, tmp_path):
         os.killpg(table.pid, signal.SIGINT)
         report = json.loads(table.communicate()[0])
     assert (table.returncode, report["verdict"]) == (130, "violation")
-    assert set(list_results(report).values()) == {"pass", "fail", "not run"}
+    first, *_, last = list_results(report).values()
+    assert (first, last) == ("fail", "not run")
     assert (tmp_path / report["failures"][0]["repro"]).is_file()
+
+
+@needs("native")
+def test_story_precedes_the_test_of_lateness_and_an_interrupt_skips_only_that_test(app, monkeypatch, capsys):
+    logs = []
+
+    def interrupt(*_):
+        logs.append(capsys.readouterr().err)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(lateness, "continue_run", interrupt)
+    report = app(SUITE + describe_audit("labels").replace('"0s"', '"1s"'), "--only=/add/labels", "--stop=1")
+    [log] = logs
+    [failure] = report["failures"]
+    for line in failure["story"]["lines"]:
+        assert line["text"] in log
+    assert f"saved as {failure['repro']}" in log
+    assert "not run" in list_results(report).values()
+    assert (report["exit_code"], report["reason"].partition("; ")[2]) == (1, "--stop has left out the others")
 
 
 @pytest.mark.parametrize("way", [SIMULATED, REAL])

@@ -214,7 +214,7 @@ class TableSweep:
             status = run.records.violations[failure.check]
             if not (status.output and status.output.may_be_late):
                 continue
-            self.activity = f"testing whether {failure.check} would pass later"
+            self.activity = f"testing whether {display_check(failure.check)} would pass later (Ctrl-C skips this)"
             self._on_change(self)
             if late := self._runner.continue_run(run, failure.check):
                 diagnosis = replace(_diagnose(run, failure.check), late=late)

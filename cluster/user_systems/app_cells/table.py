@@ -140,7 +140,8 @@ class Table:
 
     def interrupt(self, error: str = "") -> None:
         """Record that Ctrl-C, or else `error`, has ended the table."""
-        if self.plan and len(self.results) == len(self.cells) and self.failures:
+        has_all_results = self.stop is not None or len(self.results) == len(self.cells)
+        if has_all_results and self.failures:
             return  # only a detail of the stories is missing
         rest = f"{len(self.cells) - len(self.results):,} of {format_count(len(self.cells), 'fault')} did not run"
         reason = f"{error or 'interrupted'}, so {rest if self.plan else 'no fault was tried'}"

@@ -8,7 +8,7 @@ from contextlib import suppress
 from cluster.text.phrases import format_count
 from cluster.user_systems.app_cells.sweep import TableSweep
 from tui.cli.app import wording
-from tui.cli.app.report import format_live_table
+from tui.cli.app.report import format_explanation, format_live_table
 from tui.cli.debug.sweep_progress import Progress
 from tui.cli.report_style import ReportStyle
 
@@ -18,7 +18,7 @@ _MINUTES_FROM_S = 100
 
 
 class TableProgress:
-    """A terminal gets the table itself. A log gets the number of cells, and each new failure."""
+    """A terminal gets the table itself. A log gets the number of cells. Both get each new failure, with its story."""
 
     def __init__(self, workers: int) -> None:
         self.display = Progress(0)
@@ -39,16 +39,18 @@ class TableProgress:
         caveat = ", or more if a check fails" if has_waiting_check and not table.failures else ""
         counts = f"{len(table.results)}/{len(table.cells)} faults, {len(table.list_cells('fail'))} failing"
         self._line = sweep.activity or counts
-        if remaining_s:
+        if remaining_s and not sweep.activity:  # the estimate covers only the cells
             self._line += f", about {_format_estimate(remaining_s)} left{caveat}"
+        style = ReportStyle(sys.stderr)
         if height := _measure_terminal_height():
-            self.display.preview(format_live_table(table, ReportStyle(sys.stderr), height - _RESERVED_ROWS))
+            self.display.preview(format_live_table(table, style, height - _RESERVED_ROWS))
             return
         if not self._is_plan_announced:
             self._is_plan_announced = True
             self.display.notify(f"trying {format_count(len(table.cells), 'fault')}")
         for failure in table.failures[self._announced_count :]:
-            self.display.notify(f"{failure.example.describe()}: {wording.describe_failure(failure)}")
+            headline = f"{failure.example.describe()}: {wording.describe_failure(failure)}"
+            self.display.notify(headline, format_explanation(table, failure, style))
         self._announced_count = len(table.failures)
 
 

@@ -1,7 +1,7 @@
 """Formats a table for the terminal: while it fills in, and at the end."""
 
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from cluster.runtime.standard_streams import TerminalText
@@ -22,6 +22,8 @@ from tui.cli.script_report import Row
 _GRID_ROWS_MAX: Final = 14  # with the headings and the verdict, they fill 24 rows
 _PIPE_COLUMNS: Final = 120  # for the table alone, since each other row stays one line there
 _HEADLINES_MAX: Final = 5  # below a table that is still filling in
+_LIVE_GRID_LINES_MIN: Final = 6  # the headings, two rows, and the counts of the others
+_LIVE_STORY_LINES_MIN: Final = 3  # a blank line, the headline, and the note that the story is cut
 _REASONS_MAX: Final = 4
 _QUOTE_LINES_MAX: Final = 2  # for each line of a log
 _CLOSING_ROWS: Final = 8  # the paths, the commands, the verdict and the prompt
@@ -41,16 +43,22 @@ _COLORS: Final = {
 
 
 def format_live_table(table: Table, style: ReportStyle, height: int) -> TerminalText:
-    """Return at most `height` lines, none of which the terminal wraps."""
+    """Return at most `height` lines, none of which the terminal wraps. The stories take their room from the rows."""
     report = _Report(table, style)
-    headlines = [report.format_headline(failure, lines_max=1)[0] for failure in table.failures[:_HEADLINES_MAX]]
     heading = report.wrap(wording.describe_baseline(table))
-    rows_max = max(1, height - len(heading) - len(headlines) - len(("request", "lost", "a wrapped summary")))
+    failures = report.fit_failures(height - len(heading) - _LIVE_GRID_LINES_MIN)
+    room = height - len(heading) - len(failures)
+    rows_max = max(1, room - len(("request", "lost", "a wrapped summary")))
     grid = format_grid(table, style.width, rows_max, report.paint)
-    room = height - len(heading) - len(headlines)
     if len(grid) > room > 0:  # the rows that have failed are never left out of the report
         grid[room - 1 :] = ["… more rows follow in the report"]
-    return TerminalText("\n".join([*heading, *grid, *headlines][:height]))
+    return TerminalText("\n".join([*heading, *grid, *failures][:height]))
+
+
+def format_explanation(table: Table, failure: Failure, style: ReportStyle) -> TerminalText:
+    """Return the lines that follow a failure's headline."""
+    report = _Report(table, style)
+    return TerminalText("\n".join([*report.list_explanation(failure), *report.list_legend([failure.story])]))
 
 
 def format_report(
@@ -137,17 +145,46 @@ class _Report:
         for failure in table.failures:
             yield ""
             yield from self.format_headline(failure)
-            for cell in failure.stories if has_details else [failure.example]:
-                if has_details:
-                    yield from self._hang("    ", "", cell.describe(), "1")
-                stories.append(failure.stories[cell])
-                yield from self._list_story(failure.stories[cell])
-            if failure.repro:
-                yield self.paint(mask_controls(f"      saved as {failure.repro}"), WAITING)
-        if any(line.mark in ("added", "missing") for story in stories for line in story.lines):
-            yield ""
-            yield self.paint(f"    {wording.MARKS_LEGEND}", WAITING)
+            yield from self.list_explanation(failure, has_details=has_details)
+            stories += failure.stories.values() if has_details else [failure.story]
+        yield from self.list_legend(stories)
         yield from self._list_unknown(has_details=has_details)
+
+    def list_explanation(self, failure: Failure, *, has_details: bool = False) -> Iterator[str]:
+        for cell in failure.stories if has_details else [failure.example]:
+            if has_details:
+                yield from self._hang("    ", "", cell.describe(), "1")
+            yield from self._list_story(failure.stories[cell])
+        if failure.repro:
+            yield self.paint(mask_controls(f"      saved as {failure.repro}"), WAITING)
+
+    def list_legend(self, stories: Iterable[CellStory]) -> list[str]:
+        if any(line.mark in ("added", "missing") for story in stories for line in story.lines):
+            return ["", self.paint(f"    {wording.MARKS_LEGEND}", WAITING)]
+        return []
+
+    def fit_failures(self, room: int) -> list[str]:
+        """Return the latest failures, with as many of the newest stories as fit in `room` lines."""
+        failures = self._table.failures[-_HEADLINES_MAX:]
+        if not failures:
+            return []
+        for brief_count in range(len(failures)):
+            lines = self._list_live_failures(failures[:brief_count], failures[brief_count:])
+            if len(lines) <= room:
+                return lines
+        lines = self._list_live_failures([], failures[-1:])
+        room = max(room, _LIVE_STORY_LINES_MIN)
+        if len(lines) > room:
+            lines[room - 1 :] = ["    … the rest follows in the report"]
+        return lines
+
+    def _list_live_failures(self, brief: list[Failure], explained: list[Failure]) -> list[str]:
+        """Leave out the repros' paths, because a long one would wrap."""
+        lines = [""] if brief else []
+        lines += [self.format_headline(failure, lines_max=1)[0] for failure in brief]
+        for failure in explained:
+            lines += ["", *self.format_headline(failure), *self._list_story(failure.story)]
+        return [*lines, *self.list_legend(failure.story for failure in explained)]
 
     def format_headline(self, failure: Failure, lines_max: int | None = None) -> list[str]:
         return self._hang(f"{FAILED}{failure.letter}  ", FAILED, wording.describe_failure(failure), "1", lines_max)

@@ -72,11 +72,13 @@ class Progress:
             sys.stderr.write(f"\r{line}\x1b[K" if self._is_terminal else f"{line}\n")
             sys.stderr.flush()
 
-    def notify(self, text: str) -> None:
-        """Print a message that stays, in place of the progress line."""
+    def notify(self, text: str, details: TerminalText | None = None) -> None:
+        """Print a message that stays, in place of the progress line. `details` follow it as they are."""
         with self._lock:
             self._erase()
             print_error(text, GOOD)
+            if details:
+                print(details, file=sys.stderr, flush=True)
 
     def preview(self, text: TerminalText) -> None:
         """Print text that fits the terminal's width. There, it stays only until the next message or the end."""

@@ -108,7 +108,7 @@ def test_long_table_shows_every_row_that_has_failed():
         if cell.column == "response lost":
             fail(table, cell)
     assert sum(line.startswith("worker to db") for line in show(table)) == 20
-    *_, rest, headline = format_live_table(table, build_style(), 22).splitlines()
+    *_, rest, _, headline, _ = format_live_table(table, build_style(), 22).splitlines()
     assert (rest, headline[:2]) == ("… more rows follow in the report", "✖a")
 
 
@@ -143,7 +143,31 @@ def test_live_table_fits_the_terminal_and_keeps_its_failure(finished_count):
     lines = format_live_table(table, build_style(), 22).splitlines()
     assert len(lines) <= 22
     assert max(map(cell_len, lines)) < 80
-    assert lines[-1].startswith("✖a  order <b>7</b> was lost")
+    assert lines[-2].startswith("✖a  order <b>7</b> was lost")
+    assert lines[-1] == "    ✖ <i>worker</i> is killed"
+
+
+def show_live_failures(failure_count, story_length, height):
+    table = build_table(20)
+    table.results = {}
+    for number, cell in enumerate(table.cells[:failure_count]):
+        table.results[cell] = CellResult(state="fail", checks=(f"check{number}",))
+        story = CellStory(f"bug {number}", (Line("same", f"step of {number}"),) * story_length)
+        table.add_failure(cell, f"check{number}", story)
+    lines = format_live_table(table, build_style(), height).splitlines()
+    assert len(lines) <= height
+    return [line.partition(" (")[0].strip() for line in lines[lines.index("") :] if line]
+
+
+def test_live_table_shows_the_newest_stories_that_fit():
+    headlines = ["✖c  bug 2", "✖d  bug 3", "✖e  bug 4"]
+    stories = ["✖f  bug 5", *["step of 5"] * 3, "✖g  bug 6", *["step of 6"] * 3]
+    assert show_live_failures(7, story_length=3, height=22) == [*headlines, *stories]
+
+
+def test_live_table_cuts_a_story_that_is_too_long_for_the_terminal():
+    shown = show_live_failures(2, story_length=30, height=12)
+    assert shown == ["✖b  bug 1", "step of 1", "step of 1", "… the rest follows in the report"]
 
 
 def test_text_of_the_application_stays_text():
