@@ -84,7 +84,8 @@ def judge_run(file: ServerFile, run: Run) -> CellResult:
     if checks := tuple(check for check in violated if check not in blamed_on_stop):
         return CellResult(state="fail", checks=checks, exited=exited)
     verdict = decide(_list_doubts(file, run, blamed_on_stop, exited))
-    result = CellResult(state="pass", exited=exited, notes=run.records.result.notes)
+    notes = (*run.records.result.notes, *filter(None, [run.start_note]))
+    result = CellResult(state="pass", exited=exited, notes=notes)
     if verdict.kind is Verdict.PASS:
         return result
     result = replace(result, state="unknown", reason=verdict.reason)

@@ -47,6 +47,9 @@ class RealTimeRunner(msgspec.Struct, frozen=True):
         run.unseen = list_unseen_routes(self.file, connected, work.kinds if work else ())
         return run
 
+    def repeat_baseline(self, baseline: Run, work_us: Micros) -> Run:
+        return self.run_baseline(work_us)
+
     def run_cell(self, fault: Fault) -> Run:
         assert self.spec.user_nodes is not None
         options = replace(fault.apply(self.spec.user_nodes), opening_fault=fault.command if fault.after else "")

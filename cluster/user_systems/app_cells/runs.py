@@ -69,6 +69,7 @@ class Run(msgspec.Struct, kw_only=True, dict=True):
     Attributes:
         reason: Why its verdict is neither a pass nor a violation, or "".
         unseen: The routes that avoid the proxies, if it is a baseline in real time.
+        start_note: Why a simulated run needed a fresh start, or "".
     """
 
     items: Sequence[Event | HistoryLine]
@@ -77,6 +78,7 @@ class Run(msgspec.Struct, kw_only=True, dict=True):
     outcome: ProgramOutcome | None = None
     recording: bytes = b""
     unseen: tuple[UnseenRoute, ...] = ()
+    start_note: str = ""
 
     @cached_property
     def records(self) -> StoryRecords:
@@ -124,6 +126,9 @@ class Runner(Protocol):
     def file(self) -> ServerFile: ...
 
     def run_baseline(self, work_us: Micros) -> Run: ...
+
+    def repeat_baseline(self, baseline: Run, work_us: Micros) -> Run:
+        """Run the baseline again, in the way in which the cells will run."""
 
     def run_cell(self, fault: Fault) -> Run: ...
 

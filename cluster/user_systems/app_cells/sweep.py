@@ -148,9 +148,10 @@ class TableSweep:
     def _repeat_baseline(self, baseline: Run) -> Finding | None:
         """Make sure that a run leaves nothing behind that fails the next. Every cell would be blamed for it."""
         try:
-            second = self._runner.run_baseline(self._options.work_us)
+            second = self._runner.repeat_baseline(baseline, self._options.work_us)
         except UsageError as error:  # a check has failed before the work
             return Finding(FindingKind.UNEXPLAINED, f"{_OUTSIDE_STATE}. The second run without faults failed: {error}")
+        self.table.start_note = second.start_note
         if check := next(iter(second.records.violations), ""):
             reason = f"{display_check(check)} passed in one run without faults, and failed in the next"
             return Finding(FindingKind.UNEXPLAINED, f"{reason}; {_OUTSIDE_STATE}")

@@ -46,6 +46,7 @@ class Table:
         exit_log: The output of the program whose exit is that failure. It is saved as `exit_log_path`.
         unseen: See `Run`.
         remarks: The notes and warnings of the baseline, and those about the table itself.
+        start_note: Why each simulated cell starts the application again, or "".
     """
 
     file: ServerFile
@@ -59,6 +60,7 @@ class Table:
     exit_log_path: str = ""
     unseen: tuple[UnseenRoute, ...] = ()
     remarks: list[str] = field(default_factory=list)
+    start_note: str = ""
 
     @property
     def cells(self) -> tuple[Cell, ...]:

@@ -15,15 +15,14 @@ the checkers. For example, with a latency of 5 ms between nodes:
 
 A run starts the nodes, runs the workload under faults, heals the faults, and ends with the final reads and checks.
 
-All randomness derives from the setup, so the same setup gives the same run. The simulator therefore never has to save
-a process's memory: a replay, a shrinking attempt and a branch in the debugger each call `run_program` again, with the
-same setup or an edited one. The *trace hash*, over the time, node and bytes of all output, shows whether two runs
-were the same.
+All randomness derives from the setup, so the same setup gives the same run. A replay, a shrinking attempt and a branch
+in the debugger therefore each call `run_program` again, with the same setup or an edited one. The *trace hash*, over
+the time, node and bytes of all output, shows whether two runs were the same.
 """
 
 import os
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -87,11 +86,13 @@ def run_program(
     listener: RunListener | None = None,
     outputs: list[Output] | None = None,
     watch: TurnWatcher | None = None,
+    *,
+    on_started: Callable[[ServerRun], None] | None = None,
 ) -> ProgramOutcome:
     """Run a setup. `listener` receives the events and the history, and all output is appended to `outputs`.
 
     `watch` is called after every turn, and may raise `RunStopped`. The events, the history and the outcome have the
-    target's secrets masked.
+    target's secrets masked. `on_started` is only for servers; see `ServerRun`.
 
     Raise `UsageError` if the program cannot be simulated, and `EnvironmentFailed` if a node fails to start.
     """
@@ -110,6 +111,9 @@ def run_program(
         )
         forward = None if listener is None else lambda item: listener(redactor.redact(item))
         run = _choose_run_class(launcher)(launcher, setup, forward, outputs, watch)
+        if on_started is not None:
+            assert isinstance(run, ServerRun)
+            run.on_started = on_started
         try:
             outcome = run.run(Path(data_dir))
             if outcome.findings and (full_disk := describe_full_disk(data_dir)):  # the host failed, not the program

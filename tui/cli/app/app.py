@@ -4,7 +4,7 @@ import json
 import shutil
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -196,5 +196,5 @@ def _open_runner(path: str, params: Mapping[str, str], seed: int, *, is_real_tim
         yield RealTimeRunner(build_server_spec(path, workload=NO_WORKLOAD, params=params, seed=seed))
         return
     file = load_simulated_servers(path, NO_WORKLOAD, params)
-    with open_servers(file, params) as program:
-        yield SimulatedRunner(program, file, seed)
+    with open_servers(file, params) as program, closing(SimulatedRunner(program, file, seed)) as runner:
+        yield runner

@@ -215,6 +215,8 @@ class _Report:
         table = self._table
         for remark in wording.list_notes(table):
             yield "note", remark
+        if has_details and table.start_note:
+            yield "note", table.start_note
         for cell, result in table.results.items() if has_details else ():
             for note in result.notes:
                 yield "note", f"{cell.describe()}: {note}"

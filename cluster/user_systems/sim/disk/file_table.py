@@ -6,6 +6,7 @@ that file's record, or the run would depend on which inode the host chose.
 
 import os
 import struct
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, Self
@@ -32,15 +33,23 @@ class FileTable:
         return cls(root / "files")
 
     def read(self, status: os.stat_result) -> bytes:
-        with suppress(FileNotFoundError), self.path.open("rb", buffering=0) as table:
-            return _find_record(table.fileno(), status)[1]
+        with suppress(FileNotFoundError):
+            return self.read_all([status])[0]
         return b""
 
+    def read_all(self, statuses: Iterable[os.stat_result]) -> list[bytes]:
+        with self.path.open("rb", buffering=0) as table:
+            return [_find_record(table.fileno(), status)[1] for status in statuses]
+
     def write(self, file: Path, values: bytes) -> None:
-        with suppress(FileNotFoundError, PermissionError), self.path.open("r+b", buffering=0) as table:
-            status = file.lstat()
-            offset, _ = _find_record(table.fileno(), status)
-            os.pwrite(table.fileno(), _RECORD.pack(status.st_dev, status.st_ino, offset, values), offset)
+        with suppress(FileNotFoundError, PermissionError):
+            self.write_all([(file.lstat(), values)])
+
+    def write_all(self, records: Iterable[tuple[os.stat_result, bytes]]) -> None:
+        with self.path.open("r+b", buffering=0) as table:
+            for status, values in records:
+                offset, _ = _find_record(table.fileno(), status)
+                os.pwrite(table.fileno(), _RECORD.pack(status.st_dev, status.st_ino, offset, values), offset)
 
     def clear_tree(self, directory: Path) -> None:
         for file in (directory, *directory.rglob("*")):

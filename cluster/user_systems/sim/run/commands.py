@@ -130,6 +130,23 @@ class CommandRunner[StrikerT: StrikeQueue]:
         self._events = events
         self._clock = clock
         self.faults = _SimulatedFaults(setup, nodes, events, clock)
+        self.read_lines()
+        self._next: Execution | None = None
+        self._began_us: Micros = 0
+        self._expectations: dict[ExpectationCheck, Execution] = {}
+        self._waiting_crashes: list[_WaitingCrash] = []
+        self._aims = aims
+        self._aim_ids = itertools.count()
+        self.aimed: dict[Aim, AimedFault] = {}
+        self.injected: list[ScriptLine] = []
+        self._injected_indexes: dict[int, int] = {}  # by fault ID
+        self.striker = create_striker(setup, self.inject_strike, self._end_strike)
+        self.is_striking = False
+        checkers.stats.write_listeners.append(self._record_write)
+
+    def read_lines(self) -> None:
+        """Plan the setup's script and faults. Until `begin`, a change of the setup only needs another call."""
+        setup = self._setup
         self._script = parse_lines(setup, setup.script)
         faults = parse_lines(setup, setup.faults)
         timed = [line for line in faults if not any(each.holds(line) for each in setup.holds)]
@@ -138,19 +155,7 @@ class CommandRunner[StrikerT: StrikeQueue]:
             iter_executions(self._script, setup.duration_us),
             key=lambda execution: execution.at_us,
         )
-        self._next: Execution | None = None
-        self._began_us: Micros = 0
-        self._expectations: dict[ExpectationCheck, Execution] = {}
-        self._waiting_crashes: list[_WaitingCrash] = []
-        self._aims = aims
-        self._aim_ids = itertools.count()
-        self.aimed: dict[Aim, AimedFault] = {}
         self.results = ScriptResults(self._script)
-        self.injected: list[ScriptLine] = []
-        self._injected_indexes: dict[int, int] = {}  # by fault ID
-        self.striker = create_striker(setup, self.inject_strike, self._end_strike)
-        self.is_striking = False
-        checkers.stats.write_listeners.append(self._record_write)
 
     def begin(self) -> None:
         self._began_us = self._clock.lab_us

@@ -51,6 +51,14 @@ class Trace:
             self._kept_bytes += len(encoded)
             self._outputs += [Output(now_us, node, line) for line in lines]
 
+    def describe_progress(self) -> str:
+        """Return a hash of the output so far. Unlike `digest`, this does not change the final hash."""
+        progress = self._hash.copy()
+        self._batch.seek(0)
+        while data := self._batch.read(_READ_BYTES):
+            progress.update(data)
+        return progress.hexdigest()
+
     def digest(self) -> str:
         if self._batch_turns:
             self._hash_batch()

@@ -8,6 +8,7 @@ and no fork of the caller, so it also works in sweep workers and in threads.
 import atexit
 import json
 import os
+import signal
 import socket
 import subprocess
 import threading
@@ -19,8 +20,27 @@ import psutil
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes.launch import close_pipes, read_last_error
 from cluster.processes.limits import describe_limit_error
+from cluster.user_systems.router.process_groups import find_members
 
 _GUARD_COMMAND: Final = ("/bin/sh", "-c", "read line; kill -s KILL 0")
+
+
+class Guard:
+    """Leads a new process group, whose ID is `pid`."""
+
+    def __init__(self) -> None:
+        self._shell = subprocess.Popen(
+            _GUARD_COMMAND,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            env={},
+            process_group=0,
+        )
+        self.pid = self._shell.pid
+
+    def kill_group(self) -> None:
+        self._shell.communicate(b"\n")
 
 
 class GuardedProcess:
@@ -29,28 +49,39 @@ class GuardedProcess:
     def __init__(self, command: Sequence[str], **options: Any) -> None:
         guard = None
         try:
-            guard = subprocess.Popen(
-                _GUARD_COMMAND,
-                stdin=subprocess.PIPE,
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
-                env={},
-                process_group=0,
-            )
+            guard = Guard()
             self.popen = subprocess.Popen(command, process_group=guard.pid, **options)
         except OSError as error:
             if guard is not None:
-                guard.communicate()
+                guard.kill_group()
             reason = describe_limit_error(error) or error.strerror
             raise EnvironmentFailed(f"cannot execute {command[0]}: {reason}") from None
         self._guard = guard
         self.pid = self.popen.pid
 
+    def list_processes(self) -> list[psutil.Process]:
+        return list_tree(self.pid)
+
     def kill(self) -> int:
         """Kill the process and its descendants. Return its exit code, or its negated signal number."""
         self.popen.kill()
-        self._guard.communicate(b"\n")
+        self._guard.kill_group()
         return self.popen.wait()
+
+
+class CopiedProcess:
+    """The first process of a node's copy. The node's other processes are in its guard's group, but not its children."""
+
+    def __init__(self, guard: Guard, pid: int) -> None:
+        self._guard = guard
+        self.pid = pid
+
+    def list_processes(self) -> list[psutil.Process]:
+        return list_group(self._guard.pid)
+
+    def kill(self) -> int:
+        self._guard.kill_group()
+        return -signal.SIGKILL  # the runtime itself reports any other end
 
 
 class ForkServer:
@@ -102,10 +133,15 @@ class ForkedProcess:
         self._server = server
         self.pid = server.request({"environment": environment}, streams)
 
+    def list_processes(self) -> list[psutil.Process]:
+        return list_tree(self.pid)
+
     def kill(self) -> int:
         """Kill the process. Return its exit code, or its negated signal number."""
         return self._server.request({"kill": self.pid}) if self._server.is_running else -9
 
+
+Child = GuardedProcess | CopiedProcess | ForkedProcess
 
 # The key includes this process's PID, because a forked worker must not share its parent's servers.
 _fork_servers: dict[tuple[int, tuple[str, ...], str, frozenset[tuple[str, str]]], ForkServer] = {}
@@ -135,3 +171,7 @@ def list_tree(pid: int) -> list[psutil.Process]:
         return [process, *process.children(recursive=True)]
     except psutil.Error:
         return []
+
+
+def list_group(group: int) -> list[psutil.Process]:
+    return find_members([group])[group]

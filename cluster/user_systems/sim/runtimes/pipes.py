@@ -15,7 +15,7 @@ from cluster.runtime.platform.system import is_x86_64_linux
 from cluster.user_systems.router.pipes import count_unread_bytes
 from cluster.user_systems.router.process_groups import measure_activity, measure_usage
 from cluster.user_systems.sim.runtimes.base import Runtime
-from cluster.user_systems.sim.runtimes.children import ForkedProcess, GuardedProcess, list_tree
+from cluster.user_systems.sim.runtimes.children import Child, ForkedProcess, GuardedProcess
 
 _READ_BYTES: Final = 64 * 1024
 _POLL_MS: Final = 250
@@ -36,7 +36,7 @@ class PipedProcess:
         self._stderr, stderr = os.pipe()
         try:
             if not fresh and (server := runtime.find_fork_server(node)):
-                self.child: GuardedProcess | ForkedProcess = ForkedProcess(server, settings, (stdin, stdout, stderr))
+                self.child: Child = ForkedProcess(server, settings, (stdin, stdout, stderr))
             else:
                 argv, env = runtime.build_launch(node, settings)
                 self.child = GuardedProcess(argv, cwd=runtime.cwd, env=env, stdin=stdin, stdout=stdout, stderr=stderr)
@@ -45,10 +45,22 @@ class PipedProcess:
             raise
         finally:
             _close_all(stdin, stdout, stderr)
-        os.set_blocking(self._stdin, False)
         self._input = bytearray()
         self.stdout = bytearray()
         self.stderr = bytearray()
+        self._watch_pipes()
+
+    def switch_to(self, child: Child, stdin: int, stdout: int, stderr: int) -> None:
+        """Continue with a copy of the program, through these ends of its pipes."""
+        self.close()
+        self.child = child
+        self._stdin = stdin
+        self._stdout = stdout
+        self._stderr = stderr
+        self._watch_pipes()
+
+    def _watch_pipes(self) -> None:
+        os.set_blocking(self._stdin, False)
         self.open_outputs = {self._stdout: self.stdout, self._stderr: self.stderr}
         self._poll = select.poll()
         for descriptor in self.open_outputs:
@@ -87,7 +99,7 @@ class PipedProcess:
     def ignores_protocol(self, busy_limit_s: float) -> bool:
         """Return whether the program waits for messages without reporting that it is idle."""
         self.write(b" ")  # not a whole line, so the program does not act on it
-        busy = BusyTime(self.child.pid)
+        busy = BusyTime(self.child)
         quiet_polls = 0
         while quiet_polls < _QUIET_POLLS and busy.measure_s() <= busy_limit_s:
             if self.transfer():
@@ -98,7 +110,7 @@ class PipedProcess:
             elif not self.open_outputs:  # the first run will report the exit
                 return False
             elif is_x86_64_linux():  # the guess is useless elsewhere, and macOS shows no count at a pipe's write end
-                is_waiting = count_unread_bytes(self._stdin) == 0 and not _may_be_starting(list_tree(self.child.pid))
+                is_waiting = count_unread_bytes(self._stdin) == 0 and not _may_be_starting(self.child.list_processes())
                 quiet_polls = quiet_polls + 1 if is_waiting else 0
         return True
 
@@ -126,8 +138,8 @@ class PipedProcess:
 class BusyTime:
     """Measures how long a process has computed or been blocked. A loaded machine must not make a node look hung."""
 
-    def __init__(self, pid: int) -> None:
-        self._pid = pid
+    def __init__(self, child: Child) -> None:
+        self._child = child
         self._measured_s = time.monotonic()
         self._cpu_us: Micros | None = None
         self._total_s = 0.0
@@ -136,7 +148,7 @@ class BusyTime:
         """Return the total. A process that `was_held` has waited for the simulator, which does not count."""
         now_s = time.monotonic()
         if now_s - self._measured_s >= _POLL_MS / 1e3:
-            processes = list_tree(self._pid)
+            processes = self._child.list_processes()
             cpu_us = measure_usage(processes).cpu_us
             if self._cpu_us is not None:
                 is_running = was_held or measure_activity(processes).is_running

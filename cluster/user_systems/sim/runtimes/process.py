@@ -122,7 +122,6 @@ class NodeProcess:
         if debugger is not None:
             settings["FAULTLINE_STOP"] = debugger.build_request(node, now_us)
         self.pipes = PipedProcess(runtime, node, settings, fresh=fresh)
-        self.pid = self.pipes.child.pid
         self._log_tail = deque[str](maxlen=DUMP_LINES_MAX)  # a server can take several turns to exit after an error
 
     def __enter__(self) -> Self:
@@ -130,6 +129,10 @@ class NodeProcess:
 
     def __exit__(self, *_exception: object) -> None:
         self.close()
+
+    @property
+    def pid(self) -> int:
+        return self.pipes.child.pid
 
     @property
     def partial_output(self) -> bytes:
@@ -187,7 +190,7 @@ class NodeProcess:
             raise self._refuse(f"{self._label} sent an invalid idle message: {error}") from None
 
     def _await_last_report(self) -> Report:
-        busy = BusyTime(self.pid)
+        busy = BusyTime(self.pipes.child)
         stdout = self.pipes.stdout
         received_bytes = stdout_bytes = 0
         while self.pipes.open_outputs:
@@ -198,7 +201,7 @@ class NodeProcess:
                     if not self._has_started:
                         self._debugger.begin_turn(self._node, self._started_us, self.pid, ())
                     response = self._debugger.respond(self._node, self._now_us, report).encode(errors="replace")
-                    busy = BusyTime(self.pid)
+                    busy = BusyTime(self.pipes.child)
                 elif report.type in ("exit", "fault"):
                     raise self._describe_native_exit(report)
                 elif report.type == "shim_failed":

@@ -229,6 +229,9 @@ class Programs:
         finally:
             self.kill(program)
 
+    def list_processes(self) -> list[NodeProcess]:
+        return [program.process for program in self._running if program.process is not None]
+
     @property
     def have_started(self) -> bool:
         return self._clock.lab_us >= self._last_start_us

@@ -1,14 +1,14 @@
 """`ServerRun`: one run of a server file."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from msgspec.structs import replace
+from msgspec.structs import force_setattr, replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId
@@ -31,6 +31,7 @@ from cluster.user_systems.sim.run.outcome import PrecheckFailed, ProgramOutcome,
 from cluster.user_systems.sim.run.phases import Run
 from cluster.user_systems.sim.run.reach import Situation
 from cluster.user_systems.sim.runtimes.native.affinity import stay_on_one_cpu
+from cluster.user_systems.sim.runtimes.process import NodeProcess
 from cluster.user_systems.sim.runtimes.turns import Turn
 from cluster.user_systems.sim.servers.actions import SimulatedActions
 from cluster.user_systems.sim.servers.aiming.crash_points import PointStriker
@@ -48,16 +49,37 @@ from cluster.user_systems.sim.servers.verdicts.explanations import add_vacuity_h
 from cluster.user_systems.sim.servers.verdicts.final_checks import FinalChecks
 from cluster.user_systems.sim.servers.verdicts.obstacles import Obstacles
 from cluster.user_systems.sim.servers.verdicts.recovery import RecoveryProbe
-from cluster.user_systems.sim.setup import parse_lines, remove_faults
+from cluster.user_systems.sim.setup import ProgramSetup, parse_lines, remove_faults
 from cluster.user_systems.targets import NO_ROLE_PROBE
 
 # For each server and second, on average. Two servers that respond to each other without a pause take 5,000.
 _TURNS_MAX: Final = 20_000
 # A loop with sleeps of up to 2 ms costs as much as one without. The usual timers tick every 10 ms or more slowly.
 _IDLE_TURNS_PER_S_MAX: Final = 300
+# The fields of a setup and of its options that nothing reads before the drivers start.
+_WORK_FIELDS: Final = ("script", "duration_us")
+_WORK_OPTIONS: Final = ("is_cell", "baseline", "restarts_drivers")
+
+# Runs a setup without faults towards a goal, and returns the application's habits in it.
+RunControl = Callable[[ProgramSetup, Counter[Key]], Baseline | None]
 
 
 class ServerRun(Run):
+    """A caller may set all attributes but the last two, until the work begins.
+
+    Attributes:
+        on_started: Called after the first checks, before the drivers start.
+        run_control: Replaces the fresh start of a control run.
+        goal: Makes this a *control run*, which has no faults, and only learns the application's habits.
+        control: Those habits.
+        unsimulated: Describes the first thing that a program has done outside the simulation, or is "".
+    """
+
+    on_started: Callable[[ServerRun], None] | None = None
+    run_control: RunControl | None = None
+    goal: Counter[Key] | None = None
+    control: Baseline | None = None
+    unsimulated = ""
     log_chars_max = None  # the log files need whole lines
     clock_type = VirtualClock
     clock: VirtualClock
@@ -83,6 +105,29 @@ class ServerRun(Run):
                 outcome = self._run_phases(opened)
         outcome = self._add_server_results(outcome, voters)
         return self._obstacles.explain(self._explain(outcome, file))
+
+    # ---- for `on_started` -------------------------------------------------------------------------------------------
+
+    @property
+    def root(self) -> Path:
+        return self._engine.sandbox.root
+
+    def list_processes(self) -> list[NodeProcess]:
+        return self._engine.programs.list_processes()
+
+    def change_work(self, setup: ProgramSetup) -> None:
+        """Continue as a run of `setup`. Raise `UsageError` if that would have started differently.
+
+        The setup is changed in place, so that no part of the run can keep the old one.
+        """
+        for name in _WORK_FIELDS:
+            force_setattr(self._setup, name, getattr(setup, name))
+        for name in _WORK_OPTIONS:
+            force_setattr(self._setup.options, name, getattr(setup.options, name))
+        if self._setup != setup:
+            raise UsageError("this run starts differently")
+        self._commands.read_lines()
+        self._ended_us = self._commands.striker.pacer.end_us = setup.duration_us
 
     # ---- the parts --------------------------------------------------------------------------------------------------
 
@@ -159,8 +204,7 @@ class ServerRun(Run):
         self._events.listen(self._leaders.handle_event)
         self._events.listen(self._follow_wipes)
         self._events.listen(self._requests.handle_event)
-        if self._setup.options.is_cell:
-            self._events.listen(self._stop_suites)
+        self._events.listen(self._stop_suites)
         if not has_role_probes:
             self._engine.states.listeners.append(self._leaders.handle_state)
 
@@ -178,6 +222,8 @@ class ServerRun(Run):
         # Consul's node-id, and that one failure would hide all others.
         for machine in self._nodes.machines.values():
             machine.write_back()
+        if self.on_started is not None:
+            self.on_started(self)
 
     @property
     def _elapsed_us(self) -> Micros:
@@ -222,6 +268,10 @@ class ServerRun(Run):
 
     def _end_application(self) -> None:
         ending = self._checkers.application.ending
+        if self.goal is not None:
+            self._perform(ending.list_control_steps(self._build_runtime(), self.goal))
+            self.control = ending.control
+            raise RunStopped("a control run needs no checks")
         self._perform(ending.list_steps(self._build_runtime(), is_old_repro=not self._setup.follows_requests))
 
     def _build_runtime(self) -> Runtime:
@@ -247,13 +297,16 @@ class ServerRun(Run):
 
     def _run_control(self, goal: Counter[Key]) -> Baseline | None:
         """This run's programs wait for their next turn meanwhile, so they notice nothing."""
+        setup = remove_faults(self._setup, self._elapsed_us)
+        if self.run_control is not None:
+            return self.run_control(setup, goal)
         launcher = self._launcher._replace(debugger=None, turns_before_hang=None, cutoff=None, log_setup_step=None)
-        control = _ControlRun(launcher, remove_faults(self._setup, self._elapsed_us), None, None, None)
+        control = ServerRun(launcher, setup, None, None, None)
         control.goal = goal
-        directory = TemporaryDirectory(prefix="faultline-sim-", dir=self._engine.sandbox.root.parent)
+        directory = TemporaryDirectory(prefix="faultline-sim-", dir=self.root.parent)
         with directory as data_dir, closing(control.trace), suppress(EnvironmentFailed, UsageError):
             control.run(Path(data_dir))
-        return control.baseline
+        return control.control
 
     def _run_final_reads(self) -> None:
         self._final_checks.read_all_data()
@@ -296,7 +349,7 @@ class ServerRun(Run):
             self._events.emit(self._engine.count_traffic())
 
     def _stop_suites(self, event: Event) -> None:
-        if isinstance(event, FaultBegan):
+        if isinstance(event, FaultBegan) and self._setup.options.is_cell:
             self._nodes.kill_suites()
 
     def _follow_wipes(self, event: Event) -> None:
@@ -314,6 +367,8 @@ class ServerRun(Run):
         states = self._engine.states
         is_server = node in self._setup.nodes
         self._obstacles.record_turn(node, turn)
+        if turn.unsimulated and not self.unsimulated:
+            self.unsimulated = f"a program uses {turn.unsimulated[0]}"
         # pkill tries many files, and a failed action is reported anyway.
         if turn.missing and node.endswith(action_process_name("")):
             turn = replace(turn, missing=())
@@ -389,16 +444,3 @@ class ServerRun(Run):
         return add_vacuity_hint(
             outcome, self._checkers, self._engine, self._roles, pacer, had_leader=self._leaders.had_leader
         )
-
-
-class _ControlRun(ServerRun):
-    """A run without faults, which only learns the application's habits."""
-
-    goal: Counter[Key]
-    baseline: Baseline | None = None
-
-    def _end_application(self) -> None:
-        ending = self._checkers.application.ending
-        self._perform(ending.list_control_steps(self._build_runtime(), self.goal))
-        self.baseline = ending.control
-        raise RunStopped("a control run needs no checks")

@@ -76,6 +76,7 @@ def sweep(*only, file=FILE, **baseline):
     traffic.call("RPUSH", "orders", "A100", source=USER)
     run = replace(traffic.finish(), **baseline)
     runner = SimpleNamespace(file=file, run_baseline=lambda work_us: run, run_cell=lambda fault: build_run([RECOVERED]))
+    runner.repeat_baseline = lambda *_: run
     return TableSweep(runner, TableOptions(only=only), serial_engine, save=None).run()
 
 

@@ -1,12 +1,13 @@
 """The native runtime as a `Runtime`, for message nodes and for the programs of a server file."""
 
+import os
 import signal
 from collections.abc import Mapping, Sequence
 
 from cluster.processes.exits import describe_exit
 from cluster.user_systems.programs.crash_logs import find_error
 from cluster.user_systems.sim.runtimes.base import USE_OWN, USE_SERVER_FILE, Runtime, StackRequest
-from cluster.user_systems.sim.runtimes.children import list_tree
+from cluster.user_systems.sim.runtimes.children import list_group
 from cluster.user_systems.sim.runtimes.native.build import find_build
 from cluster.user_systems.sim.runtimes.native.hangs import HANG_MARK, describe_stack
 from cluster.user_systems.sim.runtimes.native.settings import RUNTIME_VERSION, build_launch, is_program_code
@@ -46,7 +47,11 @@ class NativeRuntime(Runtime, frozen=True):
         return super().describe_exit(status, [find_error(stderr)])
 
     def parse_stack(self, stderr: bytes, pid: int, request: StackRequest) -> tuple[str, ...]:
-        return describe_stack(stderr, [process.pid for process in list_tree(pid)], request)
+        try:
+            processes = list_group(os.getpgid(pid))
+        except ProcessLookupError:
+            return ()
+        return describe_stack(stderr, [process.pid for process in processes], request)
 
 
 class ServerRuntime(NativeRuntime, frozen=True):

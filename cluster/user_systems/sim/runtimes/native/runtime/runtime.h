@@ -98,6 +98,10 @@ long emulate_getrusage(int who, struct rusage *usage);
 long emulate_clock_nanosleep(int clock, int flags, const struct timespec *time, struct timespec *remaining);
 long emulate_nanosleep(const struct timespec *duration, struct timespec *remaining);
 
+// copies.c
+void offer_own_copy(Process *own, int token);
+void offer_node_copy(int token);
+
 // descriptors.c
 void move_descriptor(int fd, int target);
 DescriptorKind classify_descriptor(int fd);
@@ -449,7 +453,7 @@ long emulate_sendfile(int target, int source, off_t *offset, size_t size);
 bool is_runtime_code(long address);
 stack_t find_runtime_stack(const Thread *thread);
 [[noreturn]] void resume_program();
-void trap_system_calls();
+void trap_system_calls(Process *own);
 void install_traps();
 
 // vdso.c

@@ -158,8 +158,13 @@ bool pass_turn(const Process *own) {
 }
 
 void await_turn(Process *own) {
-    while (!__atomic_exchange_n(&own->has_turn, 0, __ATOMIC_SEQ_CST))
-        KERNEL(futex, &own->has_turn, FUTEX_WAIT, 0);
+    for (int value; (value = __atomic_exchange_n(&own->has_turn, 0, __ATOMIC_SEQ_CST)) != 1;) {
+        if (value) {
+            offer_own_copy(own, value);
+        } else {
+            KERNEL(futex, &own->has_turn, FUTEX_WAIT, 0);
+        }
+    }
     ASSERT(current_process() == own);  // otherwise two processes are running
 }
 

@@ -147,6 +147,17 @@ static void follow_instruction(char *name) {
     }
 }
 
+// Receive the line of the next tick. Before it, "@TOKEN" asks for a copy of the node.
+static long receive_tick(long start) {
+    for (;;) {
+        long end = receive_line(start);
+        const char *cursor = node->input + start;
+        if (*cursor != '@') return end;
+        node->input_end = start;  // the simulator sends nothing more until it has finished with this process
+        offer_node_copy(take_number(&cursor));
+    }
+}
+
 // Report that the node is idle, and return the time of the next tick.
 Nanos await_tick(Nanos wake, bool is_interrupted) {
     long wake_us = wake == NEVER ? -1 : (wake + MICROSECOND - 1) / MICROSECOND;
@@ -154,7 +165,7 @@ Nanos await_tick(Nanos wake, bool is_interrupted) {
     flush_outputs();
 
     long tick_start = node->input_end;
-    long tick_end = receive_line(tick_start);
+    long tick_end = receive_tick(tick_start);
     const char *cursor = node->input + tick_start;
     Nanos time = take_number(&cursor) * MICROSECOND;
     long kept_end = tick_start;

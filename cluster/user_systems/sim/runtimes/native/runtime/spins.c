@@ -248,7 +248,6 @@ void watch_for_spin() {
 
 // Without the timers, which a limit on pending signals can forbid, a spin is a hang.
 void start_spin_timers() {
-    if (current_process()->is_vforked) return;  // `watch` is still the parent's
     struct sigevent event = {.sigev_signo = SPIN_SIGNAL};
     KERNEL(timer_create, CLOCK_THREAD_CPUTIME_ID, &event, &watch.slow_timer);
     KERNEL(timer_create, CLOCK_MONOTONIC, &event, &watch.fast_timer);

@@ -132,7 +132,8 @@ static long map_state() {
     open_file_table();
     connect_simulator();
     is_connected = true;
-    set_limit(RLIMIT_NOFILE, DESCRIPTORS_MAX);
+    // A copy of the node raises this limit for a moment, to replace the runtime's own descriptors.
+    KERNEL(setrlimit, RLIMIT_NOFILE, &((struct rlimit){DESCRIPTORS_MAX, FDS_END}));
     node->thread = create_thread(create_process(nullptr));
     require(emulate_execve(words[1], words + 1, environment), "the program or its interpreter cannot be executed");
     exit_runtime();

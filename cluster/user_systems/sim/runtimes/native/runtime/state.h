@@ -147,7 +147,7 @@ typedef struct Process {
     int group;
     int session;
     struct Process *parent;
-    int has_turn;       // the real futex on which the process waits
+    int has_turn;       // the real futex on which the process waits; above 1, a token for copies.c
     bool is_suspended;  // by vfork, while the child borrows its memory
     bool is_stopped;    // by an action
     bool is_vforked;

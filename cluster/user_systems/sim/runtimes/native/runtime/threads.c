@@ -42,7 +42,7 @@ Thread *find_thread(int id) {
     Thread *own = node->thread;
     if (own->id_to_set) *own->id_to_set = own->id;
     if (!own->process->real_id) {
-        trap_system_calls();
+        trap_system_calls(own->process);
         emulate_sched_yield();  // the parent may run first
     }
     resume_program();

@@ -151,10 +151,10 @@ static void set_real_handler(int signal, void *handler) {
 }
 
 // Set up what a child process does not inherit.
-void trap_system_calls() {
-    current_process()->real_id = KERNEL(getpid, 0);
+void trap_system_calls(Process *own) {
+    own->real_id = KERNEL(getpid, 0);
     KERNEL(prctl, PR_SET_PTRACER, settings->simulator_pid);  // Yama would not let the simulator's gdb attach
-    start_spin_timers();
+    if (!own->is_vforked) start_spin_timers();  // it still has its parent's
     long code_size = (long)etext - (long)__executable_start;
     require(KERNEL(prctl, SET_SYSCALL_USER_DISPATCH, 1, __executable_start, code_size),
             "the kernel is older than Linux 5.11, or sandboxed: it has no Syscall User Dispatch");
@@ -173,6 +173,6 @@ void install_traps() {
     KERNEL(rt_sigprocmask, SIG_SETMASK, &none, 0, sizeof none);
     stack_t stack = find_runtime_stack(node->thread);
     require(KERNEL(sigaltstack, &stack), "the kernel is too old, or sandboxed: it has no SS_AUTODISARM");
-    trap_system_calls();
+    trap_system_calls(current_process());
     trap_instructions();
 }
