@@ -89,6 +89,8 @@ class SimulatedRunner(msgspec.Struct):
         except CopyFailed as error:
             self.close()
             return replace(self._run_fresh(setup), start_note=f"it started the application again, because {error}")
+        if result.obstacle:  # this run has spoiled the snapshot
+            self.close()
         return _build_run(result.outcome, result.items)
 
     def _find_started(self, work_us: Micros) -> StartedApplication:

@@ -77,6 +77,7 @@ class TurnReader:
             self.turn.has_reports |= report.type != "idle"
             if report.type == "unsimulated":
                 self.turn.unsimulated += (_name_unsimulated(report),)
+                self.turn.has_changed_host |= bool(report.paths)
             elif report.type == "stall":
                 location = report.location or f"{report.call}() in thread {report.thread.decode(errors='replace')!r}"
                 self.turn.stalls.append(Stall(self._node, now_us, report.number, location))
@@ -90,7 +91,7 @@ class TurnReader:
                 self.turn.imports += filter(self._runtime.is_dependency, map(os.fsdecode, report.paths))
             elif report.type == "watch":
                 self.turn.watched = Watched(report.values, report.errors)
-            elif report.type in ("outside", "temporary", "finished", "synced", "disk_effect"):
+            elif report.type in ("outside", "outside_name", "temporary", "finished", "synced", "disk_effect"):
                 self._record_disk_report(report)
             elif report.type == "file" and self._machine is None:
                 self.turn.operations.append(_decode_operation(report))
@@ -122,6 +123,8 @@ class TurnReader:
     def _record_disk_report(self, report: Report) -> None:
         if report.type == "disk_effect":
             self.turn.disk_effects[report.text] = None
+        elif report.type == "outside_name":
+            self.turn.has_changed_host = True
         elif report.type == "temporary":
             self.turn.temporary_files += tuple(path.decode(errors="replace") for path in report.paths)
         elif self._machine is None:

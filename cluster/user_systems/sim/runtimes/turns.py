@@ -41,6 +41,7 @@ class Turn(msgspec.Struct, gc=False):
     optional_files: dict[str, None] = {}  # likewise, the files that most programs do without
     disk_effects: dict[str, None] = {}  # the disk faults that affected a call: "slow", "hang", "fail" or "full"
     temporary_files: tuple[str, ...] = ()  # those from before a restart that a server opened for reading
+    has_changed_host: bool = False  # whether a server has changed a file that outlasts the run
     had_input: bool = False
     has_reports: bool = False  # other than `idle`
     busy_thread: str = ""  # one that was preempted because it loops without waiting
@@ -91,6 +92,7 @@ class Report(msgspec.Struct, gc=False):
         "synced",
         "disk_effect",
         "outside",
+        "outside_name",
         "temporary",
         "import",
         "watch",

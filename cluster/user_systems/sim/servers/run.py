@@ -72,14 +72,14 @@ class ServerRun(Run):
         run_control: Replaces the fresh start of a control run.
         goal: Makes this a *control run*, which has no faults, and only learns the application's habits.
         control: Those habits.
-        unsimulated: Describes the first thing that a program has done outside the simulation, or is "".
+        has_changed_host: Whether a program has changed a file that outlasts the run.
     """
 
     on_started: Callable[[ServerRun], None] | None = None
     run_control: RunControl | None = None
     goal: Counter[Key] | None = None
     control: Baseline | None = None
-    unsimulated = ""
+    has_changed_host = False
     log_chars_max = None  # the log files need whole lines
     clock_type = VirtualClock
     clock: VirtualClock
@@ -367,8 +367,7 @@ class ServerRun(Run):
         states = self._engine.states
         is_server = node in self._setup.nodes
         self._obstacles.record_turn(node, turn)
-        if turn.unsimulated and not self.unsimulated:
-            self.unsimulated = f"a program uses {turn.unsimulated[0]}"
+        self.has_changed_host |= turn.has_changed_host
         # pkill tries many files, and a failed action is reported anyway.
         if turn.missing and node.endswith(action_process_name("")):
             turn = replace(turn, missing=())

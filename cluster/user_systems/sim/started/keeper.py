@@ -57,7 +57,8 @@ class _Keeper:
     def obstacle(self) -> str:
         if self._run is None:
             return "it did not start"
-        return self._run.unsimulated or self._failure
+        # A setup step may have to reset that file before the next run.
+        return "a program changes a file outside {data}" if self._run.has_changed_host else self._failure
 
     def respond(self, response: Result | FaultlineError) -> NoReturn:
         if self._run is not None and self._run.goal is not None and isinstance(response, Result):

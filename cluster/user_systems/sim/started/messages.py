@@ -31,7 +31,7 @@ class Result(NamedTuple):
 
     Attributes:
         start_hash: Identifies the trace up to the snapshot.
-        obstacle: Why there can be no branches, or "". It completes "because …".
+        obstacle: Why there can be no further branches, or "". It completes "because …".
     """
 
     outcome: ProgramOutcome

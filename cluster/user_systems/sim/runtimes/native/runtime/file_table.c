@@ -71,6 +71,7 @@ void record_change(int fd, const char *path, FileEvent event) {
 
 // Update the time of the directory in which a name has appeared or vanished.
 void record_entry_change(int directory_fd, const char *path) {
+    report_if_name_outside(directory_fd, path);
     char parent[PATH_MAX];
     long end = format(parent, PATH_MAX, "%s", path);
     while (end > 0 && parent[end - 1] == '/')

@@ -137,6 +137,14 @@ void report_if_outside(int fd) {
     report("\"type\":\"unsimulated\",\"paths\":[\"%s\"]", encode_base64(encoded, real));
 }
 
+// Report that a server has added or removed a name that no mount covers. A copy of its run would find that change.
+void report_if_name_outside(int directory_fd, const char *path) {
+    char real[PATH_MAX], simulated[PATH_MAX];
+    if (!has_network() || !resolve_entry(real, directory_fd, path)) return;
+    to_simulated_path(simulated, real);
+    if (is_same_text(real, simulated)) report("\"type\":\"outside_name\"");
+}
+
 long emulate_readlinkat(int directory_fd, const char *path, char *buffer, int size) {
     char target[PATH_MAX];
     char simulated[PATH_MAX];

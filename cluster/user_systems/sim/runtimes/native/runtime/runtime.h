@@ -238,6 +238,7 @@ bool locate_descriptor(char *place, int fd);
 bool resolve_entry(char *result, int directory_fd, const char *path);
 bool locate_entry(char *place, int directory_fd, const char *path);
 void report_if_outside(int fd);
+void report_if_name_outside(int directory_fd, const char *path);
 long emulate_readlinkat(int directory_fd, const char *path, char *buffer, int size);
 long emulate_readlink(const char *path, char *buffer, int size);
 long emulate_getcwd(char *buffer, size_t size);
