@@ -113,9 +113,9 @@ class Redactor:
 
     def _visit_struct(self, value: msgspec.Struct) -> msgspec.Struct:
         match value:
-            case HistoryLine() | StateReported() if not self._may_have_secret(value):
+            case HistoryLine() | StateReported() | TrafficCounted() if not self._may_have_secret(value):
                 return value
-            case TrafficCounted() | StderrLogged() if not self._is_application and not self._may_have_secret(value):
+            case StderrLogged() if not self._is_application and not self._may_have_secret(value):
                 return value
             case MessagesLogged():  # `MessageLog` has masked them, and a server's packets are logged without their data
                 return value

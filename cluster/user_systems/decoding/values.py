@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Final
 from urllib.parse import unquote
 
@@ -59,6 +60,15 @@ def qualify_column(table: str, column: str) -> str:
 
 def format_value(data: bytes, name: str = "") -> str:
     """Return a short form of a value, without secrets. `name` is the value's column, key or field."""
+    return _format_short_value(data, name) if len(data) <= VALUE_CHARS_MAX else _format_any_value(data, name)
+
+
+@lru_cache(maxsize=4_096)  # most are the names of keys and fields, which each job repeats
+def _format_short_value(data: bytes, name: str) -> str:
+    return _format_any_value(data, name)
+
+
+def _format_any_value(data: bytes, name: str) -> str:
     if len(data) > _SCANNED_CHARS_MAX and data.startswith((b"{", b"[")):
         data = _ENCODED_BODY.sub('"…"'.encode(), data)
     text = " ".join(data[:_SCANNED_CHARS_MAX].decode(errors="replace").split())
