@@ -28,8 +28,15 @@ CHECKS_PIPE_OWNER: Final = IS_LINUX
 VM_COUNTERS_FILE: Final = Path("/proc/vmstat")
 
 _PR_SET_PDEATHSIG: Final = 1
+_PR_SET_CHILD_SUBREAPER: Final = 36
 _WATCHDOG_INTERVAL_S: Final = 0.1
 _PS_TIMEOUT_S: Final = 1.0
+
+
+def adopt_orphans() -> None:
+    """Become the parent of each descendant whose own parent exits. Only Linux can do this."""
+    assert IS_LINUX
+    ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
 
 def die_with_parent(parent_pid: int, *, watchdog: bool = True) -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final, NoReturn
 
 from cluster.core.errors import FaultlineError
+from cluster.runtime.platform.processes import adopt_orphans
 from cluster.telemetry.applications.activity import Baseline
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
@@ -30,6 +31,7 @@ _IDLE_MAX_S: Final = 300  # a worker of Dask outlives the table. Its next cell, 
 
 
 def main(fd: int) -> NoReturn:
+    adopt_orphans()  # the templates outlive their parents, and a container may have no init to reap them
     connection = Connection(fd)
     start: Start = connection.recv()
     keeper = _Keeper(connection, start)
@@ -65,6 +67,10 @@ class _Keeper:
             self._responses.send(self._run.control)
         else:
             self._responses.send(response)
+        self._responses.close()
+        with suppress(ChildProcessError):
+            while self._branch is None:  # the starter stays as the parent of the keeper and the templates
+                os.wait()
         os._exit(0)  # a fork must not run the exit handlers, and collecting the garbage would only take time
 
     def take_snapshot(self, run: ServerRun) -> None:

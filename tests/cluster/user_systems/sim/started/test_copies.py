@@ -127,9 +127,9 @@ def test_setup_step_resets_what_only_a_cell_has_left_outside(start, file):
 
 
 @needs_namespaces
-def test_copy_needs_no_privilege(file, runtime):
+def test_copy_needs_no_privilege(file):
     command = [sys.executable, "-P", "-m", "tui", "app", str(file), "--for=2s", "--only=response lost", "--details"]
-    variables = environment(runtime) | {"PYTHONPATH": str(ROOT)}
+    variables = environment(file.parent) | {"PYTHONPATH": str(ROOT)}
     result = subprocess.run(
         [*AS_ORDINARY_USER, *command], cwd=file.parent, env=variables, capture_output=True, text=True, check=False
     )
