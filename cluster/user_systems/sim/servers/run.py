@@ -71,14 +71,14 @@ class ServerRun(Run):
         on_started: Called after the first checks, before the drivers start.
         run_control: Replaces the fresh start of a control run.
         goal: Makes this a *control run*, which has no faults, and only learns the application's habits.
-        control: Those habits.
+        control_habits: Those habits.
         has_changed_host: Whether a program has changed a file that outlasts the run.
     """
 
     on_started: Callable[[ServerRun], None] | None = None
     run_control: RunControl | None = None
     goal: Counter[Key] | None = None
-    control: Baseline | None = None
+    control_habits: Baseline | None = None
     has_changed_host = False
     log_chars_max = None  # the log files need whole lines
     clock_type = VirtualClock
@@ -270,7 +270,7 @@ class ServerRun(Run):
         ending = self._checkers.application.ending
         if self.goal is not None:
             self._perform(ending.list_control_steps(self._build_runtime(), self.goal))
-            self.control = ending.control
+            self.control_habits = ending.control
             raise RunStopped("a control run needs no checks")
         self._perform(ending.list_steps(self._build_runtime(), is_old_repro=not self._setup.follows_requests))
 
@@ -306,7 +306,7 @@ class ServerRun(Run):
         directory = TemporaryDirectory(prefix="faultline-sim-", dir=self.root.parent)
         with directory as data_dir, closing(control.trace), suppress(EnvironmentFailed, UsageError):
             control.run(Path(data_dir))
-        return control.control
+        return control.control_habits
 
     def _run_final_reads(self) -> None:
         self._final_checks.read_all_data()

@@ -64,7 +64,7 @@ class _Keeper:
 
     def respond(self, response: Result | FaultlineError) -> NoReturn:
         if self._run is not None and self._run.goal is not None and isinstance(response, Result):
-            self._responses.send(self._run.control)
+            self._responses.send(self._run.control_habits)
         else:
             self._responses.send(response)
         self._responses.close()
