@@ -141,7 +141,7 @@ class _Report:
         yield from format_grid(table, min(self._style.width, _PIPE_COLUMNS), rows_max, self.paint)
         if any(len(cell.row.shapes) > 1 for cell in table.cells):
             yield from (self.paint(line, WAITING) for line in self.wrap(wording.STATEMENTS_LEGEND))
-        stories = []
+        stories: list[CellStory] = []
         for failure in table.failures:
             yield ""
             yield from self.format_headline(failure)
