@@ -159,7 +159,8 @@ def mask_credentials(text: str, passwords: Sequence[str] = ()) -> str:
 
 
 def mask_shell_command(text: str, passwords: Sequence[str]) -> str:
-    """Like `mask_credentials`, but keep a `;` that follows a secret and separates two commands."""
+    """Like `mask_credentials`, but also mask tokens, and keep a `;` that follows a secret and ends a command."""
+    text = _BARE_TOKEN.sub(rf"\1{MASK}", text)
     if any(";" in password for password in passwords):  # it may have been typed without quotes
         return mask_credentials(text, passwords)
     commands = []

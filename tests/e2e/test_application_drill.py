@@ -91,12 +91,11 @@ customers = "drivers"
 pace = "responsive"
 other_releases = [{ program = "bank", version = "7", notes = "new logo" }]
 
-[cause.three_releases]
-diagnosis = "Three bad releases"
+[cause.two_releases]
+diagnosis = "Two bad releases"
 releases = [
   { program = "web", version = "2", notes = "orders", fails = "POST /orders" },
-  { program = "web", version = "3", notes = "bank", replace.BANK = ["{bank.http.proxy}", "8"] },
-  { program = "web", version = "4", notes = "modules", crashes = "no module named limits" },
+  { program = "web", version = "3", notes = "bank", replace.BANK = ["{bank.http.proxy}", "8"], crashes = "no module" },
 ]
 check = '[ "$(app get web release)" = 1.0 ]'
 repair = ["app rollback web 2^"]
@@ -109,12 +108,13 @@ def test_each_bad_release_lasts_until_it_is_rolled_back(runtime, monkeypatch, ca
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
     post = f"{sys.executable} -c '{POST}' http://127.0.0.1:$(port web http.proxy)/orders"
     commands = (
-        "until [ $(grep -c 'no module named limits' logs/web.log) -ge 2 ]; do sleep 0.2; done; ! restart web",
-        "app rollback web; app diff web | grep -F '+ BANK http://127.0.0.1:8/?token=***' | pin",
-        f"{post} swallowed 2>&1 | grep 'HTTP Error 500'",
-        f"app rollback web; app rollback web; {post} served",
+        "until [ $(grep -c 'no module' logs/web.log) -ge 2 ]; do sleep 0.2; done; ! restart web",
+        "app diff web | grep -F '+ BANK http://127.0.0.1:8/?token=***' | pin",
+        f"app rollback web; {post} swallowed 2>&1 | grep 'HTTP Error 500'",
+        f"app rollback web; app set web BANK Zz SIGNING_KEY Zq81xT7pLm42vB; ! {post} lost",
+        f"app reset web BANK SIGNING_KEY; {post} served",
         "until grep 'received served' logs/web.log; do sleep 0.2; done; ! grep swallowed logs/web.log",
-        "until app releases bank | grep '7 .*running'; do sleep 0.2; done; app rollback bank",
+        "until app releases bank | grep '7 .*running'; do sleep 1; done; app rollback bank",
     )
     script = runtime / "script.txt"
     script.write_text("".join(f"at 0 shell {command}\n" for command in commands))
@@ -129,6 +129,20 @@ def test_each_bad_release_lasts_until_it_is_rolled_back(runtime, monkeypatch, ca
     assert charged == ["bank 7 was innocent, and is still rolled back"]
     assert "proxy answered POST /orders with 500 while web 2 ran" in servers["application"]["simulated"]
     assert "Zq81xT7pLm42vB" not in output.out + output.err
+
+
+def test_frozen_program_is_found_with_ps_and_repaired_with_sigcont(runtime, monkeypatch, capsys):
+    monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
+    path = runtime / "relay.toml"
+    path.write_text(RELAY)
+    script = runtime / "script.txt"
+    frozen = "ps -o pid,stat,comm -p $(status | awk '$4 ~ /^[0-9]+$/ { print $4 }' | paste -sd, -) | grep ' T'"
+    script.write_text(f"at 0 shell {frozen} | pin; kill -CONT $({frozen} | awk '{{ print $1 }}')\n")
+    run(["drill", str(path), "--cause", "hung_program", "--script", str(script), "--pace", "responsive", "--json"])
+    drill = json.loads(capsys.readouterr().out)
+    assert drill["log"]["servers"]["is_cause_gone"]
+    assert drill["score"]["parts"]["evidence"] > 0
 
 
 def find_seed(path, first, second):

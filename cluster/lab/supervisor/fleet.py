@@ -26,6 +26,7 @@ from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from cluster.telemetry.events import NodeReady, NodeWarning, ProcessChanged, UnexpectedExit
 
+CONTINUED_FROM_OUTSIDE = f"SIGCONT {FROM_OUTSIDE}"
 STOP_GRACE_S = 30.0  # a process that has not shut down after this long is killed, as in Kubernetes
 
 
@@ -246,12 +247,9 @@ class Fleet:
                 self._handle_exit(member, Exit(f"not started: {reason}", "", None, (), crashed=True))
 
     def _handle_continued(self, member: ManagedProcess) -> None:
-        self._report_state(
-            member,
-            "up" if member.is_ready else "starting",
-            member.reason if member.is_continue_pending else f"SIGCONT {FROM_OUTSIDE}",
-        )
+        reason = member.reason if member.is_continue_pending else CONTINUED_FROM_OUTSIDE
         member.is_continue_pending = False
+        self._report_state(member, "up" if member.is_ready else "starting", reason)
         if member.is_stopped:
             self._send_sigstop(member)  # resumed from outside while it should be paused
 

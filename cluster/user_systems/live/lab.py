@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
 from cluster.lab.supervisor.event_hub import EventHub
+from cluster.lab.supervisor.fleet import CONTINUED_FROM_OUTSIDE
 from cluster.lab.supervisor.lab import Lab
 from cluster.lab.supervisor.launcher import LabResources
 from cluster.lab.supervisor.repetition import ExecuteCommand
@@ -284,18 +285,27 @@ class UserNodeLab(Lab):
             case e.FaultBegan(kind="wipe"):
                 self.router.send(control.DisksWiped(event))
             case e.FaultBegan() | e.FaultEnded():
-                for fault in self.fault_table.active():
-                    self.checkers.idle_faults.record_active(fault)
-                paused = tuple(filter(self.fault_table.is_paused, self.launcher.nodes))
-                if paused != self._paused:
-                    self._paused = paused
-                    self.router.send(control.SetPaused(paused))
+                self._follow_active_faults()
             case e.NodeReady(node=node) if control.adapter_process_name(node) in self.target.programs:
                 self._exits.start_adapter(node)
+            case e.ProcessChanged(node=node) if event.reason == CONTINUED_FROM_OUTSIDE and self.options.keeps_stopped:
+                self._end_pauses(node)  # in a drill, that signal is a repair
             case e.UnexpectedExit():
                 self._exits.handle_exit(event)
             case e.CheckStatusChanged(state="violated") if self.options.nemesis:
                 self.finish()
+
+    def _follow_active_faults(self) -> None:
+        for fault in self.fault_table.active():
+            self.checkers.idle_faults.record_active(fault)
+        paused = tuple(filter(self.fault_table.is_paused, self.launcher.nodes))
+        if paused != self._paused:
+            self._paused = paused
+            self.router.send(control.SetPaused(paused))
+
+    def _end_pauses(self, node: str) -> None:
+        pauses = [fault for fault in self.fault_table.active() if fault.kind == "pause" and node in fault.targets]
+        self.injector.end(pauses, "healed")
 
     def _kill_suites(self) -> None:
         for node in kind_of(self.options.servers).suites:

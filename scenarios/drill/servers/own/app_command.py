@@ -52,7 +52,8 @@ def run_app_command(deployments: Deployments, words: Sequence[str]) -> str:
         return _format_variables(deployment)
     if verb == "set" and all("=" in word for word in arguments):
         arguments = [part for word in arguments for part in word.split("=", 1)]
-    return run_release_command(deployment, [verb, *arguments], _USAGES)
+    output = run_release_command(deployment, [verb, *arguments], _USAGES)
+    return output if verb in ("get", "diff", "releases") else f"{deployment.name}: {output}"
 
 
 def _order_words(deployments: Deployments, words: Sequence[str]) -> list[str]:
@@ -75,9 +76,9 @@ def _select(deployments: Deployments, verb: str, arguments: list[str]) -> tuple[
         return owners[0], arguments
     choices = ", ".join(deployments)
     if name and (len(deployments) > 1 or verb not in ("rollback", "deploy", "diff")):
-        raise UsageError(
-            f"{quote(name)} is no program with releases{did_you_mean(name, deployments)}; choose from {choices}"
-        )
+        typed = quote(arguments[0].partition("=")[0])  # a value may be a secret
+        advice = did_you_mean(name, deployments)
+        raise UsageError(f"after `app {verb}`, expected a program, not {typed}{advice}; choose from {choices}")
     if len(deployments) > 1:
         raise UsageError(f"name the program, as in `app {verb} NAME`; choose from {choices}")
     return next(iter(deployments.values())), arguments

@@ -5,7 +5,6 @@ some requests, or a *stand-in* runs in place of the program. The causes file's `
 so they can be deployed at any time without failing a request.
 """
 
-import re
 from collections.abc import Collection, Mapping, Sequence
 
 from cluster.commands.normalization import match_name
@@ -14,9 +13,8 @@ from cluster.core.errors import UsageError
 from cluster.lab.session.commander import LabCommander
 from cluster.server_file.errors import quote
 from cluster.server_file.model import Allocation, Server, ServerFile
-from cluster.server_file.passwords import MASK, is_masked_value, is_secret_variable, mask_passwords
+from cluster.server_file.passwords import MASK, is_masked_value
 from cluster.server_file.placeholders import expand_servers
-from cluster.server_file.secret_patterns import is_secret_name, mask_secrets
 from cluster.telemetry.control import SetRelease
 from cluster.telemetry.events import LabOpened
 from cluster.text.escaping import escape_line
@@ -24,16 +22,12 @@ from cluster.text.phrases import join_words
 from scenarios.drill.servers.loading.model import ServerDrill
 from scenarios.drill.servers.own.server_file import list_deployable
 from scenarios.drill.servers.releases import FIRST_RELEASE, VARIABLE, Deployment, Release
+from scenarios.drill.servers.shell.variables import mask_variable
 from scenarios.drill.servers.shell.workspace import list_setup_placeholders
 
 # Each logs its first argument. A real program, too, takes a moment to get that far.
 _CRASHING = ("/bin/sh", "-c", 'sleep 1; echo "$0"; exit 1')
 _HANGING = ("/bin/sh", "-c", 'echo "$0"; exec sleep 86400')
-_URL_KEY = re.compile(r"(?<=://)[^\s/:@]{16,}(?=@)")  # a name this long and without a password is a key, as in Sentry's
-
-
-def hides_value(name: str) -> bool:
-    return is_secret_name(name) or is_secret_variable(name, "any value")
 
 
 class ProgramDeployment(Deployment[str]):
@@ -64,8 +58,8 @@ class ProgramDeployment(Deployment[str]):
 
     def parse_settings(self, texts: Mapping[str, str]) -> dict[str, str]:
         for name, value in texts.items():
-            if not VARIABLE.fullmatch(name):
-                raise UsageError(f"expected the name of a variable, such as DATABASE_URL, not {quote(name)}")
+            if not VARIABLE.fullmatch(name):  # do not quote it, as it may be a misplaced secret
+                raise UsageError("expected pairs of a name, such as DATABASE_URL, and a value")
             if is_masked_value(value) or f"={MASK}" in value:
                 raise UsageError(f"{name}: {MASK} only hides a secret; give the real value, or roll the release back")
         return dict(texts)
@@ -76,10 +70,8 @@ class ProgramDeployment(Deployment[str]):
 
     def format_value(self, name: str, value: str | None) -> str:
         if value is None:
-            return "(not set)"
-        if hides_value(name):
-            return MASK
-        return escape_line(_URL_KEY.sub(MASK, mask_secrets(mask_passwords(value, self._passwords))))
+            return "not set here"
+        return escape_line(mask_variable(name, value, self._passwords))
 
     def list_behaviors(self) -> list[SetRelease]:
         """Return how each instance must now differ from the server file."""

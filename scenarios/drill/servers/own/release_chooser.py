@@ -11,9 +11,9 @@ from typing import NamedTuple
 from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.presets import PRESETS
 from scenarios.drill.servers.own.baseline import Baseline, Endpoint
-from scenarios.drill.servers.own.deployments import hides_value
 from scenarios.drill.servers.own.server_file import find_database, list_deployable
 from scenarios.drill.servers.releases import VARIABLE
+from scenarios.drill.servers.shell.variables import hides_value
 
 _HARMLESS_ROLES = ("first", "second", "third", "fourth")
 _ROLES = ("deploy", "setting", "crash", *_HARMLESS_ROLES)

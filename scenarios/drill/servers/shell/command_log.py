@@ -23,6 +23,7 @@ from cluster.text.phrases import shorten
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.model.action_records import ActionRecord
 from scenarios.drill.model.actions import DrillAction, Verb
+from scenarios.drill.servers.shell.variables import mask_app_arguments
 
 COMMAND_CHARS_MAX = 2_000
 _EVENT_CHARS_MAX = 150
@@ -101,7 +102,8 @@ class CommandLog:
         """Record that a command has started, and return its index in the journal; None if the console records it."""
         if self._only_actions.fullmatch(command.strip()):
             return None
-        action = DrillAction(Verb.SHELL.value, _shorten(mask_shell_command(command, self._passwords)))
+        masked = mask_shell_command(mask_app_arguments(command), self._passwords)
+        action = DrillAction(Verb.SHELL.value, _shorten(masked))
         self._journal.actions.append(ActionRecord(at_s, action, "still running", actor=self._actor))
         return len(self._journal.actions) - 1
 

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
+from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.server_file.errors import quote
 from cluster.text.columns import align_columns
@@ -10,6 +11,7 @@ from cluster.text.escaping import escape_line
 from scenarios.drill.servers.releases import OVERRIDE_SOURCE, Deployment, Release
 
 _PARENT_MARK = "^"  # as in Git
+_PREFIX_CHARS_MIN = 4  # as in Git; a shorter word could be meant as a name
 
 Usage = tuple[str, str]
 
@@ -29,10 +31,13 @@ def run_release_command(deployment: Deployment[Any], arguments: Sequence[str], u
             return "\n".join(_format_difference(deployment, _find_release(deployment, version)))
         case ["rollback"]:
             return deployment.deploy(_find_parent(deployment, deployment.running))
-        case ["rollback" | "deploy", version]:
+        case ["rollback" | "deploy" as verb, version]:
             release = _find_release(deployment, version)
             if release == deployment.running:
                 return f"{release.version} is already running"
+            if verb == "rollback" and release not in deployment.active_releases:
+                running = deployment.running.version
+                raise UsageError(f"{release.version} is newer than the running {running}; `app deploy` goes forward")
             return deployment.deploy(release)
     return _run_settings_command(deployment, arguments, usages)
 
@@ -55,19 +60,28 @@ def build_usage_error(arguments: Sequence[str], usages: Sequence[Usage]) -> Usag
     for usage, _ in usages:
         if arguments[0] in usage.replace("|", " ").split():
             return UsageError(f"usage: {usage}")
-    return UsageError(f"unknown command {quote(' '.join(arguments))}; `app help` lists them")
+    advice = did_you_mean(arguments[0], [verb for usage, _ in usages for verb in usage.split()[1].split("|")])
+    return UsageError(f"unknown command {quote(arguments[0])}{advice}; `app help` lists them")
 
 
 def has_version(deployment: Deployment[Any], version: str) -> bool:
-    return any(release.version.lower() == version.lower().rstrip(_PARENT_MARK) for release in deployment.releases)
+    return _match_release(deployment, version.rstrip(_PARENT_MARK)) is not None
+
+
+def _match_release(deployment: Deployment[Any], typed: str) -> Release | None:
+    """Return the release with this version, or the only one whose hash starts with it."""
+    typed = typed.lower()
+    by_version = {release.version.lower(): release for release in deployment.releases}
+    longer = [release for version, release in by_version.items() if version.startswith(typed) and version.isalnum()]
+    is_abbreviation = len(typed) >= _PREFIX_CHARS_MIN and len(longer) == 1
+    return by_version.get(typed, longer[0] if is_abbreviation else None)
 
 
 def _find_release(deployment: Deployment[Any], version: str) -> Release:
     if version.endswith(_PARENT_MARK):
-        return _find_parent(deployment, _find_release(deployment, version.rstrip(_PARENT_MARK)))
-    for release in deployment.releases:
-        if release.version.lower() == version.lower():
-            return release
+        return _find_parent(deployment, _find_release(deployment, version.removesuffix(_PARENT_MARK)))
+    if release := _match_release(deployment, version):
+        return release
     versions = ", ".join(release.version for release in deployment.releases)
     raise UsageError(f"unknown release {quote(version)}; choose from {versions}")
 

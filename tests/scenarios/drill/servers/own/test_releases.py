@@ -14,6 +14,7 @@ from scenarios.drill.servers.loading.model import Setup
 from scenarios.drill.servers.own.app_command import run_app_command
 from scenarios.drill.servers.own.deployments import ProgramDeployment, describe_simulation
 from scenarios.drill.servers.releases import Release
+from scenarios.drill.servers.shell.variables import mask_app_arguments
 from tests.programs import needs
 from tests.scenarios.drill.servers.own.applications import INSERT, ORDER, STORE, build_baseline
 
@@ -51,7 +52,7 @@ class Programs:
 
 def test_harmless_release_shows_but_changes_nothing():
     programs = Programs(HARMLESS)
-    assert programs.app("diff web") == "web b2: tracing\n  - TRACE (not set)\n  + TRACE 5"
+    assert programs.app("diff web") == "web b2: tracing\n  - TRACE not set here\n  + TRACE 5"
     assert programs.list_behaviors("web") == [SetRelease("n1"), SetRelease("n2")]
 
 
@@ -61,7 +62,7 @@ def test_defect_lasts_through_a_later_release_until_its_own_is_rolled_back():
     assert [each.env["HOOK"] for each in programs.list_behaviors("web")] == [ENV["HOOK"].replace("shop", "shop_v2")] * 2
     assert "ID" not in programs.list_behaviors("web")[1].env
     programs.app("deploy web b2")
-    assert programs.app("rollback web c3^").startswith("deployed 1.0 in place of b2")
+    assert programs.app("rollback web c3^").startswith("web: deployed 1.0 in place of b2")
     assert programs.list_behaviors("web") == [SetRelease("n1"), SetRelease("n2")]
 
 
@@ -93,6 +94,9 @@ def test_set_keeps_the_value_as_typed(line):
         ("get web DATABSE_URL", "did you mean 'DATABASE_URL'"),
         ("restart web", "a command of its own: restart NAME"),
         ("scale web 3", "unknown command"),
+        ("rolback web", "did you mean 'rollback'"),
+        ("rollback web c3^^", "1.0 is the oldest release"),
+        ("set API_KEY=opensesame", "expected a program, not .API_KEY.; choose"),
     ],
 )
 def test_invalid_command_changes_nothing(line, error):
@@ -101,6 +105,34 @@ def test_invalid_command_changes_nothing(line, error):
     with pytest.raises(UsageError, match=error):
         programs.app(line)
     assert programs.app("diff") == before
+
+
+def test_rollback_never_goes_forward():
+    programs = Programs(WRONG, HARMLESS)
+    programs.app("rollback web b2^^")
+    with pytest.raises(UsageError, match=r"c3 is newer than the running 1\.0"):
+        programs.app("rollback web b2^")
+
+
+def test_hash_can_be_abbreviated():
+    programs = Programs(Release(program="web", version="c101c8", notes="fixes"))
+    assert programs.app("rollback c101^").startswith("web: deployed 1.0")
+
+
+@pytest.mark.parametrize(
+    ("typed", "recorded"),
+    [
+        ("app set web DB_PASSWORD s3cr3t; status", "app set web DB_PASSWORD ***; status"),
+        ("app web set A 1 STRIPE_KEY 'a;b' && ls", "app web set A 1 STRIPE_KEY *** && ls"),
+        ("app sett web API_TOKEN=two words", "app sett web API_TOKEN=***"),
+        ("app set web DSN http://0123456789abcdef0123@h/1", "app set web DSN http://***@h/1"),
+        ("app set web HOOK 'http://h/?token=k9f2&a=1'", "app set web HOOK 'http://h/?token=***&a=1'"),
+        ("app set web  URL h:$(port db client.proxy)", "app set web  URL h:$(port db client.proxy)"),
+        ("app rollback auth c3^", "app rollback auth c3^"),
+    ],
+)
+def test_recorded_command_has_no_secret(typed, recorded):
+    assert mask_app_arguments(typed) == recorded
 
 
 def test_no_command_shows_a_secret():
