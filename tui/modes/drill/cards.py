@@ -141,7 +141,8 @@ def build_process_card(report: ProcessReport, component: Component, selected: st
     leader, follower = ("PRIMARY", "replica") if "primary" in component.role else ("LEADER", "follower")
     words = {"leader": leader, "follower": follower, "precandidate": "pre-vote"}
     word = words.get(process.role, process.role or "up") if process.up else "DOWN"
-    role = label_role(report.glyph, (word,), report.state)
+    wordings = ("restarting", word) if word == "up" and _keeps_restarting(process) else (word,)
+    role = label_role(report.glyph, wordings, report.state)
     notes = _list_notes(report)
     return Node(
         process.name,

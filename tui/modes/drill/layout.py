@@ -88,6 +88,7 @@ def _share_rows(view: DrillView, focused: str, width: int, height: int, *, has_c
         ("changes", min(change_rows, 2)),
         ("batch_metrics", min(table, max(4, height // 2)) if table else 4),
         ("log", 3),
+        ("changes", min(change_rows, 4) if table else 0),  # the routes already show what the cards would
         ("processes", cards),
         ("processes", 2),  # for the chips, if there is no room for cards
         ("processes", cards + min(1, lanes)),

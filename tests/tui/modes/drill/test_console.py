@@ -131,7 +131,7 @@ def test_growing_queue_is_shown_before_idle_routes(exhausted_pool):
 @pytest.mark.parametrize(
     ("state", "at_s", "card", "chip"),
     [
-        ("up", 80, "▲ up .* 12 restarts", "▲ db1 12 restarts"),
+        ("up", 80, "▲ restarting .* 12 restarts", "▲ db1 12 restarts"),
         ("down", 80, "✖ DOWN .* 12 restarts", "✖ db1 DOWN, 12 restarts"),
         pytest.param("up", 100, "▲ up .* 1 error", "▲ db1 1 error", id="the loop has ended"),
     ],
