@@ -20,8 +20,9 @@ from cluster.user_systems.sim.disk.tree_image import TreeImage
 from cluster.user_systems.sim.driver import record_into, run_program
 from cluster.user_systems.sim.run.outcome import RunStopped
 from cluster.user_systems.sim.run.shared_values import restore_setup
-from cluster.user_systems.sim.runtimes.native.affinity import stay_on_one_cpu
+from cluster.user_systems.sim.runtimes.native.affinity import remember_cpus, stay_on_one_cpu
 from cluster.user_systems.sim.runtimes.native.copying.node_image import NodeImage
+from cluster.user_systems.sim.runtimes.native.copying.open_files import release_files
 from cluster.user_systems.sim.runtimes.native.copying.remote import CopyFailed
 from cluster.user_systems.sim.servers.run import ServerRun
 from cluster.user_systems.sim.setup import ProgramSetup
@@ -47,7 +48,7 @@ class _Keeper:
     def __init__(self, connection: Connection, start: Start) -> None:
         self._responses = connection
         self._start = start
-        self._cpus = os.sched_getaffinity(0)
+        self._restore_cpus = remember_cpus()
         self._run: ServerRun | None = None
         self._branch: Branch | None = None  # in a branch
         self._controls: Connection  # on which a branch asks the keeper
@@ -108,12 +109,10 @@ class _Keeper:
         os._exit(0)
 
     def _release_originals(self) -> None:
-        """Let go of the starter's pipes and its CPU. The numbers stay taken, because objects still refer to them."""
+        """Let go of the starter's pipes and its CPU."""
         kept = {self._responses.fileno(), *(fd for node in self._nodes for fd in node.list_fds())}
-        with open(os.devnull, "r+b") as null:
-            for fd in {*map(int, os.listdir("/proc/self/fd"))} - kept - {null.fileno()}:
-                os.dup2(null.fileno(), fd, inheritable=False)
-        os.sched_setaffinity(0, self._cpus)
+        release_files(kept)
+        self._restore_cpus()
 
     def _serve(self, requests: Connection, timeout_s: float | None) -> bool:
         """Fork a branch for each request, one at a time. Return true in a branch, and false at the end."""

@@ -6,8 +6,9 @@ Only one of them runs at a time. Waking the next on another, idle CPU makes a ru
 import os
 import socket
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 
 import psutil
 
@@ -27,5 +28,16 @@ def stay_on_one_cpu() -> Iterator[None]:
         try:
             yield
         finally:
-            with suppress(OSError):  # a sandbox can forbid both changes
-                os.sched_setaffinity(0, allowed)
+            _allow(allowed)
+
+
+def remember_cpus() -> Callable[[], None]:
+    """Return a function with which a fork that never leaves `stay_on_one_cpu` gets the present CPUs back."""
+    assert sys.platform == "linux", "the native runtime needs it"
+    return partial(_allow, os.sched_getaffinity(0))
+
+
+def _allow(cpus: set[int]) -> None:
+    assert sys.platform == "linux", "the native runtime needs it"
+    with suppress(OSError):  # a sandbox can forbid any change
+        os.sched_setaffinity(0, cpus)

@@ -101,7 +101,7 @@ def drive(port):
         with suppress(OSError), socket.create_connection(("127.0.0.1", int(port)), 2) as connection:
             connection.sendall(b"POST /hoard HTTP/1.1\r\nContent-Length: 0\r\n\r\n")
             connection.recv(1000)
-        time.sleep(0.2)
+        time.sleep(0.2)  # allow(sleep): this program runs in virtual time
 
 
 if __name__ == "__main__":

@@ -296,6 +296,14 @@ def read_field(info: str, name: str, base: int = 10) -> int:
 
 def list_watches(info: str) -> Iterator[tuple[int, int, int, int]]:
     """Yield the descriptor, the events, the data and the inode of each entry of an epoll set."""
+    # allow(prose): the format of the kernel's fdinfo
     for fd, *numbers in re.findall(r"^tfd:\s*(\d+) events:\s*(\w+) data:\s*(\w+) .* ino:(\w+)", info, re.MULTILINE):
         events, data, inode = (int(each, 16) for each in numbers)
         yield int(fd), events, data, inode
+
+
+def release_files(kept: set[int]) -> None:
+    """Let go of this process's other files. The numbers stay taken, because objects still refer to them."""
+    with open(os.devnull, "r+b") as null:
+        for fd in {*map(int, os.listdir("/proc/self/fd"))} - kept - {null.fileno()}:
+            os.dup2(null.fileno(), fd, inheritable=False)

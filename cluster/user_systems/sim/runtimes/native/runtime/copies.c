@@ -76,7 +76,7 @@ static void resume_copy(Process *own) {
 // Return in the original once the simulator has finished with it, and in each copy once that is complete. `token` names
 // the simulator's socket. `own` is nullptr for a process that has already exited in the simulation.
 static void serve_simulator(Process *own, int token, long process_count) {
-    struct sockaddr_un address = {AF_UNIX};
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
     long length = 1 + format(address.sun_path + 1, sizeof address.sun_path - 1, "faultline-copy-%ld", (long)token);
     long original_id = KERNEL(getpid, 0);
     move_descriptor(KERNEL(socket, AF_UNIX, SOCK_SEQPACKET), CONTROL_FD);

@@ -154,7 +154,7 @@ static void set_real_handler(int signal, void *handler) {
 void trap_system_calls(Process *own) {
     own->real_id = KERNEL(getpid, 0);
     KERNEL(prctl, PR_SET_PTRACER, settings->simulator_pid);  // Yama would not let the simulator's gdb attach
-    if (!own->is_vforked) start_spin_timers();  // it still has its parent's
+    if (!own->is_vforked) start_spin_timers();               // it still has its parent's
     long code_size = (long)etext - (long)__executable_start;
     require(KERNEL(prctl, SET_SYSCALL_USER_DISPATCH, 1, __executable_start, code_size),
             "the kernel is older than Linux 5.11, or sandboxed: it has no Syscall User Dispatch");
