@@ -14,7 +14,7 @@ static struct {
     long number;
     long arguments[ARGUMENTS_MAX];
     char data[PATH_MAX];
-} request;
+} copy_request;
 
 typedef struct {
     struct cmsghdr header;
@@ -35,7 +35,7 @@ static void respond(long result, int attached_fd) {
 static bool receive_request() {
     Attachment attachment = {.fd = -1};
     struct msghdr message = {
-        .msg_iov = &(struct iovec){&request, sizeof request},
+        .msg_iov = &(struct iovec){&copy_request, sizeof copy_request},
         .msg_iovlen = 1,
         .msg_control = &attachment,
         .msg_controllen = sizeof attachment,
@@ -67,7 +67,7 @@ static void identify_output(Output *output, int reader_fd) {
 
 // Take the original's place in the copied state.
 static void resume_copy(Process *own) {
-    settings->simulator_pid = request.arguments[0];
+    settings->simulator_pid = copy_request.arguments[0];
     identify_output(&node->output, STDOUT_READER_FD);
     identify_output(&node->errors, STDERR_READER_FD);
     if (own) trap_system_calls(own);
@@ -81,22 +81,23 @@ static void serve_simulator(Process *own, int token, long process_count) {
     long original_id = KERNEL(getpid, 0);
     move_descriptor(KERNEL(socket, AF_UNIX, SOCK_SEQPACKET), CONTROL_FD);
     KERNEL(connect, CONTROL_FD, &address, offsetof(struct sockaddr_un, sun_path) + length);
-    respond((long)request.data, -1);
+    respond((long)copy_request.data, -1);
     respond(process_count, -1);
     while (receive_request()) {
-        const long *values = request.arguments;
-        if (request.number == RESUME_REQUEST) {
+        const long *values = copy_request.arguments;
+        if (copy_request.number == RESUME_REQUEST) {
             resume_copy(own);
             respond(0, -1);
             KERNEL(close, CONTROL_FD);
             return;
         }
-        if (request.number == FORK_REQUEST) {
+        if (copy_request.number == FORK_REQUEST) {
             respond(fork_onto_connection(), -1);
-        } else if (request.number == SEND_REQUEST) {
+        } else if (copy_request.number == SEND_REQUEST) {
             respond(0, values[0]);
         } else {
-            respond(call_kernel(request.number, values[0], values[1], values[2], values[3], values[4], values[5]), -1);
+            respond(call_kernel(copy_request.number, values[0], values[1], values[2], values[3], values[4], values[5]),
+                    -1);
         }
     }
     if (KERNEL(getpid, 0) != original_id) exit_runtime();
