@@ -77,7 +77,7 @@ class TableSweep:
         self._engine = engine
         self._save = save
         self._on_change = on_change
-        self._examples: dict[Failure, Run] = {}
+        self._possibly_late: dict[Failure, Run] = {}
         self._start_cost_us = _START_COST_US
         self._cells_began_s = 0.0
         self._last_result_s = 0.0
@@ -206,15 +206,14 @@ class TableSweep:
         failures = [self.table.add_failure(cell, *pair) for pair in zip(trial.result.checks, stories, strict=True)]
         for failure, diagnosis in zip(failures, diagnoses, strict=True):
             if failure.example is cell:
-                self._examples[failure] = run
                 self._save(failure, run, diagnosis)
+                output = run.records.violations[failure.check].output
+                if output and output.may_be_late:
+                    self._possibly_late[failure] = run
 
     def _test_lateness(self, baseline: Run) -> None:
         """Add to each example's story whether its work is lost, or only late."""
-        for failure, run in self._examples.items():
-            status = run.records.violations[failure.check]
-            if not (status.output and status.output.may_be_late):
-                continue
+        for failure, run in self._possibly_late.items():
             self.activity = f"testing whether {display_check(failure.check)} would pass later (Ctrl-C skips this)"
             self._on_change(self)
             if late := self._runner.continue_run(run, failure.check):
