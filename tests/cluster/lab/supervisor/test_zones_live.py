@@ -62,5 +62,6 @@ async def test_three_regions(labs, tmp_path):
     await lab.over()
     with closing(Recording(recording)) as recorded:
         script = format_script(read_used_events(recorded))
-    for expected in ("--zones three-regions", "put x 1 from us", "get x serializable at eu", "set threshold 8 at n2"):
+    for expected in ("--zones three-regions", "put x 1 from us", "get x serializable at eu"):
         assert expected in script
+    assert script.endswith("set threshold shared at n2\n")
