@@ -22,6 +22,8 @@ RUN = incident_dialect(("w1", "w2", "payd", "redis"), {})
 
 
 class Edge:
+    reports_traffic = True
+
     def __init__(self, name: str, *ends: str) -> None:
         self.name = name
         self.links = frozenset({(ends[0], ends[1]), (ends[1], ends[0])})

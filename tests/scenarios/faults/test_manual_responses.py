@@ -23,6 +23,7 @@ RUN = incident_dialect(LINK, {})
 
 class Proxy:
     name = "x1"
+    reports_traffic = True
     links = frozenset({LINK, LINK[::-1]})
 
     def __init__(self) -> None:
