@@ -9,6 +9,7 @@ from typing import ClassVar
 
 import pytest
 
+from cluster.text.output_files import write_output
 from scenarios.catalog import load_incident, resolve_incident
 from scenarios.records import RunParams
 from scenarios.records.outcome import Outcome, ViolationSummary
@@ -174,8 +175,8 @@ def test_failed_rehearsal_exports_nothing(options, rehearsed, tmp_path, monkeypa
     monkeypatch.setattr("tui.modes.incidents.runs.RunSession", Acted)
     monkeypatch.setattr(Acted, "ends", {"retry-double-charge": "VACUOUS"})
     file = tmp_path / "demo.html"
-    previous = render_document("previous", ())
-    file.write_text(previous)
+    write_output(file, render_document("previous", ()).encode())
+    previous = file.read_text()
     command = ["demo", "stale-lock-holder,retry-double-charge", "--runs", str(tmp_path), "--export", str(file)]
     assert run([*command, *options]) == VIOLATION
     out, err = capsys.readouterr()
