@@ -24,6 +24,7 @@ from scenarios.spec.model import IncidentSpec
 from scenarios.spec.parser import Problem, SpecCheck, check_spec
 from scenarios.spec.picture import VERDICT_PREFIX
 from scenarios.spec.positions import line_by_key
+from scenarios.spec.served import MISSING_SERVED, lacks_served
 
 _QUOTED_TEXT = re.compile(r"""["']([^"'\n]+)(?=["'])""")
 
@@ -61,6 +62,8 @@ def validate_incident(directory: Path, paths_by_slug: Mapping[str, str]) -> Vali
     if spec is not None:  # otherwise the text may exceed the limits of the TOML parser
         checked = msgspec.structs.replace(checked, line_numbers=line_by_key(text))
     problems = [*checked.problems, *_rule_name_problems(directory, checked)]
+    if spec is not None and lacks_served(spec):
+        problems.append(checked.locate(MISSING_SERVED))
     if spec is not None and spec.slug in paths_by_slug:
         problems.append(checked.locate(f"scenario.slug: {spec.slug!r} is already used by {paths_by_slug[spec.slug]}"))
     if (builtin := builtin_slug(directory)) is None:

@@ -295,13 +295,7 @@ def drill_errors(
     yield from duplicate_errors("drill.alert", (alert.name for alert in drill.alert_rules))
     for i, alert in enumerate(drill.alert_rules):
         yield from alert_errors(f"drill.alert[{i}]", alert, processes)
-    if drill.served is None:
-        # The baseline cannot supply a default: under the faults, even a correct fix may serve far less.
-        yield (
-            "drill.served: required, or stopping the service would count as a fix; give the useful work of the fixed "
-            'variant, as in served = { expression = "count history:ok", fixed = 40 }'
-        )
-    else:
+    if drill.served is not None:
         yield from expression_errors("drill.served.expression", drill.served.expression, processes)
         if drill.served.fixed_variant_value <= 0:
             yield f"drill.served.fixed: expected a positive number, not {drill.served.fixed_variant_value:g}"

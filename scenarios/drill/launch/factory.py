@@ -40,6 +40,7 @@ from scenarios.drill.servers.outcome.measurements import OUTAGE_GAP_S
 from scenarios.drill.servers.planning import plan_server_drill
 from scenarios.spec.causes import RANDOM_CAUSE, spec_for_cause
 from scenarios.spec.model import IncidentSpec
+from scenarios.spec.served import require_served
 
 
 def load_drill_spec(slug: str, seed: int, cause: str = "") -> IncidentSpec:
@@ -54,6 +55,7 @@ def load_drill_spec(slug: str, seed: int, cause: str = "") -> IncidentSpec:
     if not spec.drill.diagnoses:
         page = locate_page("docs/reference/incident-spec.md")
         raise UsageError(f"{slug} has no drill: add [[drill.diagnosis]] tables to its spec (see {page})")
+    require_served(spec)
     if not cause:
         return spec
     return spec_for_cause(spec, pick_cause(spec, seed) if cause == RANDOM_CAUSE else cause)

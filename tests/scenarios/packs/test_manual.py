@@ -2,6 +2,7 @@
 
 import inspect
 import json
+import os
 import re
 from pathlib import Path
 
@@ -35,6 +36,18 @@ def test_examples_are_valid_or_from_the_template():
     assert run(["validate", write_tutorial()]) == 0
     (case,) = code_blocks(KIT, "python")
     assert case in (TEMPLATE / "workload.py").read_text()
+
+
+@pytest.mark.processes
+@pytest.mark.exhaustive
+def test_incident_without_served_runs_but_has_no_drill():
+    path = write_tutorial()
+    spec = Path(path, "incident.toml")
+    spec.write_text(re.sub(r"served = .*", "", spec.read_text()))
+    assert json.loads(faultline("pair", path, "--json").stdout)["good"]
+    for words in (("validate", path), ("matrix", path), ("drill", path, "--script", os.devnull)):
+        done = faultline(*words)
+        assert (done.returncode, "drill.served: required" in done.stdout + done.stderr) == (2, True)
 
 
 @pytest.mark.processes

@@ -19,11 +19,6 @@ def parse_drill(text: str):
     return card_from(spec_of(SLUG) | {"drill": required | tomllib.loads(text)}).drill
 
 
-def test_drill_without_a_measure_of_work_is_rejected():
-    with pytest.raises(UsageError, match=r"drill\.served: required"):
-        card_from(spec_of(SLUG) | {"drill": {"right": "A pause"}})
-
-
 def test_other_keys_have_defaults():
     drill = parse_drill("")
     assert (drill.root_cause.text, drill.hints, drill.severity) == ("A pause", (), 2)

@@ -22,6 +22,7 @@ lazy from scenarios.packs.discovery import SPEC_FILE
 lazy from scenarios.run.backend_overrides import check_packages
 lazy from scenarios.spec.backends import needed_backends
 lazy from scenarios.spec.causes import RANDOM_CAUSE, spec_for_cause
+lazy from scenarios.spec.served import require_served
 lazy from tui.modes.incidents.state import BROKEN
 
 if TYPE_CHECKING:
@@ -68,6 +69,7 @@ def choose_incident(
         candidates = [spec for spec in candidates if not find_missing_backend(spec)] or candidates
     spec = pick_incident(candidates, effective_seed, history, time.time())
     if seed is None:
+        require_served(spec)
         return spec_for_cause(spec, pick_cause(spec, effective_seed, history))
     return load_drill_spec(spec.slug, seed, cause)
 

@@ -39,6 +39,7 @@ lazy from scenarios.drill.scoring.effects import SHIPPED_FILE, save
 lazy from scenarios.records.outcome import variant_name
 lazy from scenarios.run.external_servers import why_unusable
 lazy from scenarios.run.runner import RunOptions, choose_seed
+lazy from scenarios.spec.served import require_served
 lazy from scenarios.spec.settings import resolve_settings
 lazy from scenarios.verdict.drill_warnings import served_warning
 lazy from scenarios.verdict.matrix import build_run_result, build_table, format_matrix, name_of_run, skip_reason_by_run
@@ -67,6 +68,7 @@ def command(
     seed. For some incidents, it also runs every combination of values for two related settings.
     """
     incident = load_incident(slug)
+    require_served(incident.spec)  # the drill will rely on these measurements
     if save and incident.pack is not None and os.access(incident.pack, os.W_OK):
         check_output("--save", str(incident.pack / SHIPPED_FILE), OutputKind.EFFECTS)
     runs_path = ensure_runs_dir(runs)
