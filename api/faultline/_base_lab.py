@@ -152,8 +152,8 @@ class BaseLab:
         leader_message: The message that identifies a program's leader, as `TYPE` or `TYPE.TERM_FIELD`.
         consistency: The consistency models for a program's transactions, separated by commas.
         strict: Whether a warning about `program` or `servers` makes the verdict "violation". Without
-            `finish()`, a fault that affected no traffic raises `IdleFaultWarning`, and the lab of a pytest fixture
-            fails its test unless the verdict is "pass".
+            `finish()`, a fault that affected no traffic raises `IdleFaultWarning`, as it always does in the lab of a
+            pytest fixture. Such a lab then also fails its test unless the verdict is "pass".
         ready_timeout: The seconds to wait for startup. The default is 20 for the built-in cluster, 10 for each node of
             a program, and 30 for each server.
         params: Values for the `[param]` table of the server file, as for `--param`.
@@ -205,7 +205,7 @@ class BaseLab:
         self._is_stopping = False
         self._finishing: Call[Report] | None = None
         self._is_report_taken = False  # by `finish`; otherwise, the pytest plugin asserts on it
-        self._finishes_on_exit = False
+        self._is_from_fixture = False
         self._validate()
 
     def _validate(self) -> None:
@@ -274,9 +274,9 @@ class BaseLab:
         return None
 
     def _report_idle_faults(self, found: tuple[list[str], list[str]], location: tuple[str, int] | None = None) -> None:
-        """Warn at the file and line `location`, or else at the user's call. A strict lab raises for idle faults."""
+        """Warn at the file and line `location`, or else at the user's call. Raise for the idle faults of a test."""
         idle, between_servers = found
-        if idle and self._options["strict"]:
+        if idle and (self._options["strict"] or self._is_from_fixture):
             raise IdleFaultWarning("\n".join(idle))
         for description in (*idle, *between_servers):
             if location:
@@ -298,7 +298,16 @@ class BaseLab:
         self._get_state()
         yield from self._updates.events.follow()
         if self._updates.failure or not self._is_stopping:
-            raise LabStopped(self._updates.failure or f"the lab has stopped: {self._engine.exited.result()}")
+            raise LabStopped(self._updates.failure or self._describe_engine_exit())
+
+    def _describe_engine_exit(self) -> str:
+        return f"the lab has stopped: {self._engine.exited.result()}"
+
+    def _begin_stop(self) -> None:
+        """Mark the lab as stopping. An engine that has exited before that could not report its own failure."""
+        if self._was_entered and self._updates.state and not (self._is_stopping or self._engine.is_usable):
+            self._updates.failure = self._updates.failure or self._describe_engine_exit()
+        self._is_stopping = True
 
     def _start(self) -> None:
         """Start the lab, and block until it is ready."""
@@ -311,6 +320,6 @@ class BaseLab:
 
     def _stop(self) -> None:
         """Stop the lab if it is still running, and block until its processes have exited."""
-        self._is_stopping = True
+        self._begin_stop()
         if self._was_entered:
             self._engine.close()

@@ -55,4 +55,7 @@ class ExpectationMissed(CommandError, AssertionError):
 
 
 class IdleFaultWarning(FaultlineError, UserWarning):
-    """A network fault on servers affected no traffic, so it tested nothing. A `strict` lab raises this warning."""
+    """A network fault on servers affected no traffic, so it tested nothing.
+
+    The lab of a pytest fixture raises this warning, and so does a `strict` lab.
+    """

@@ -40,13 +40,13 @@ class Lab(BaseLab):
         try:
             if not any(exception) and (idle := self._request_idle_faults()):
                 self._report_idle_faults(await idle.wait_async())
-            if not any(exception) and self._finishes_on_exit and self._is_running:
+            if not any(exception) and self._is_from_fixture and self._is_running:
                 await self._request_finish().wait_async()
         finally:
             await self._stop_async()
 
     async def _stop_async(self) -> None:
-        self._is_stopping = True
+        self._begin_stop()
         await self._engine.close_async()
 
     async def leader(self) -> str:

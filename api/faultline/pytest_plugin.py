@@ -1,8 +1,8 @@
 """The pytest plugin: the fixtures `lab`, `sync_lab` and `make_lab`, which give a test a local cluster (a *lab*).
 
-When a lab's scope ends, the plugin runs its final checks, and fails the test for a violation. That happens in teardown,
-because the project's other fixtures may use the lab until then. If the test fails, the plugin keeps each lab's
-*recording*: the saved events, which `faultline replay` plays back.
+When a lab's scope ends, the plugin runs its final checks, and fails the test for a violation, or if the lab itself has
+failed. That happens in teardown, because the project's other fixtures may use the lab until then. If the test fails,
+the plugin keeps each lab's *recording*: the saved events, which `faultline replay` plays back.
 
 Invariants:
 - pytest loads this module in every run. Until a test requests a fixture, it imports nothing that pytest has not loaded
@@ -78,13 +78,13 @@ class _ScopeLabs:
         """Return why a stopped lab fails the test, or "". A short test is often inconclusive, which is no failure."""
         if lab._is_report_taken or not lab._was_entered:
             return ""
-        is_strict = lab._options["strict"]
         if lab._updates.failure:
-            return f"faultline: the lab stopped before its final checks: {lab._updates.failure}" if is_strict else ""
+            return f"faultline: the lab stopped before its final checks: {lab._updates.failure}"
         if lab._finishing is None:
             return ""
         report = lab._finishing.wait()
-        if report.passed or not (is_strict or report.verdict == "violation"):
+        is_inconclusive = report.verdict in ("vacuous", "unknown")
+        if report.passed or (is_inconclusive and not lab._options["strict"]):
             return ""
         lines = [f"faultline: {report.verdict.upper()}: {report.reason}", *(f"  {row}" for row in report.witness)]
         if self.name != "function":
@@ -116,6 +116,7 @@ class _TestLabs:
         options["log_dir"] = options["log_dir"] or f"{prefix}-logs"
         scope.log_dirs[lab] = Path(options["log_dir"])
         self.scopes[lab] = scope
+        lab._is_from_fixture = True
 
     def describe_artifacts(self) -> Iterator[str]:
         """Yield a `replay` command for each recording, and the location of the nodes' logs."""
@@ -176,7 +177,6 @@ def make_lab(request: pytest.FixtureRequest, _faultline_function: _ScopeLabs) ->
             if not test.is_fixture_calling:
                 super()._validate()
                 test.add(self, _faultline_function)
-                self._finishes_on_exit = True
 
     return RecordedLab
 
@@ -255,7 +255,6 @@ def _enter_custom_block(request: pytest.FixtureRequest, made: object, scope_name
         raise faultline.UsageError(f"{problem}, which needs pytest-asyncio and the `lab` fixture without a scope")
     if isinstance(made, faultline.Lab):
         request.node.stash[_TEST_LABS].add(made, request.getfixturevalue("_faultline_function"))
-        made._finishes_on_exit = True
     request.node.stash[_CUSTOM_BLOCK] = made
     return request.getfixturevalue("_faultline_block")
 

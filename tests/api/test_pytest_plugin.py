@@ -175,21 +175,21 @@ SERVER_TESTS = """
     def test_injects_nothing(sync_lab):
         pass
 
-    @pytest.mark.faultline(strict=True, scope="function")
-    def test_strict(sync_lab):
+    @pytest.mark.faultline(scope="function")
+    def test_expects_no_traffic(sync_lab):
         sync_lab.run("latency client>db 5s")
+        assert sync_lab.finish().verdict == "vacuous"
 """
 
 
 @pytest.mark.exhaustive
-def test_fault_that_misses_the_application_is_reported_for_its_own_test(project, runtime):
+def test_fault_that_misses_the_application_fails_its_own_test(project, runtime):
     project.write("test_it.py", SERVER_TESTS)
     output = project.run(*project.pytest_command("-s", "-Walways::faultline.IdleFaultWarning"), code=1)
-    assert "1 failed, 3 passed, 1 warning in" in output
-    failure, warning = output.split("warnings summary")
-    assert "IdleFaultWarning: fault #1 (latency client > db 5s)" in failure
-    assert "def test_misses_the_proxy" in warning
-    assert f'lab.endpoints["cache"].proxy_port is {output.split("PORT")[1].split()[0]}' in warning
+    assert "1 failed, 3 passed in" in output
+    assert "FAILED test_it.py::test_misses_the_proxy" in output
+    assert "IdleFaultWarning: fault #2 (reject client | cache)" in output
+    assert f'lab.endpoints["cache"].proxy_port is {output.split("PORT")[1].split()[0]}' in output
     assert_nothing_left(runtime)
 
 
@@ -255,3 +255,34 @@ def test_verdict_fails_a_test_that_did_not_take_the_report(project, runtime):
     assert "The tests of this module shared the lab" in output
     assert len(list(project.basetemp.rglob("*.flt"))) == len(failed)
     assert_nothing_left(runtime)
+
+
+DEATH_TESTS = """
+    import sys
+    import psutil, pytest
+    import faultline
+
+    pytestmark = pytest.mark.faultline(program=[sys.executable, "node.py"], workload="echo", nodes=1)
+
+    def kill(lab, pid):
+        psutil.Process(pid).kill()
+        with pytest.raises(faultline.LabStopped):
+            list(lab.events())
+
+    def test_engine_dies(sync_lab):
+        kill(sync_lab, sync_lab._engine._process.pid)
+
+    def test_supervisor_dies(sync_lab):
+        [supervisor] = psutil.Process(sync_lab._engine._process.pid).children()
+        kill(sync_lab, supervisor.pid)
+"""
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("runtime")
+def test_lab_that_dies_fails_its_test(project):
+    project.write("node.py", ECHO_NODE)
+    project.write("test_it.py", DEATH_TESTS)
+    output = project.run(*project.pytest_command(), code=1)
+    failed = re.findall(r"ERROR at teardown of (\w+) _+\nfaultline: the lab stopped before its final checks", output)
+    assert failed == ["test_engine_dies", "test_supervisor_dies"]
