@@ -1,14 +1,16 @@
 """Checks an eventually consistent counter.
 
-Only final reads are checked (see `final_reads`). Each must equal the sum of all acknowledged adds plus some subset of
-the indefinite adds. Any other value is the anomaly `wrong-total`.
+Each final read (see `final_reads`) must equal the sum of all acknowledged adds plus some subset of the indefinite
+adds. Any other value is the anomaly `wrong-total`.
 
 Besides an add with an unknown outcome, an add counts as indefinite if it was acknowledged after the first final read
 began.
 
-If no read is marked as final, the history may come from Jepsen's `counter` test, which bounds every read of a grow-only
-counter. A read above the sum of all attempted adds is the anomaly `excess-total`. A read below the sum of the
-acknowledged adds is only the warning `stale-read`, because an eventually consistent counter allows it.
+Any read of a grow-only counter that is above the sum of all attempted adds is the anomaly `excess-total`.
+
+If no read is marked as final, the history may come from Jepsen's `counter` test, which also bounds every read from
+below. A read below the sum of the acknowledged adds is then the warning `stale-read`, which is no anomaly because an
+eventually consistent counter allows it.
 """
 
 import math
@@ -79,11 +81,13 @@ def check_grow_only_counter(operations: Sequence[Operation]) -> Result:
                 operation.line, "delta", operation.value, "at least 0 (pn-counter allows negative deltas)"
             )
     result = check_counter(operations)
-    if result.anomalies or any(operation.is_final for operation in operations):
+    if result.anomalies:
         return result
     log = AnomalyLog(_TEMPLATES)
     warnings = AnomalyLog(_TEMPLATES)
     has_observed_add = _check_bounds(operations, log, warnings)
+    if any(operation.is_final for operation in operations):
+        return build_result(log.anomalies(), result.reason, result.metrics)
     # Reads that are all up to date need no final read. But if the history names nodes, each must show convergence.
     is_up_to_date = has_observed_add and not warnings.anomalies() and not any(one.node for one in operations)
     reason = None if result.reason is Reason.NO_FINAL_READ and is_up_to_date else result.reason

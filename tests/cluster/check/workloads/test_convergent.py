@@ -57,6 +57,7 @@ MAYBE = Call("add", 5, outcome="info")
         ("g-set", "never-added", [read([1]), ADD, final([1])]),
         ("g-set", "aborted-read", [Call("add", 1, outcome="fail"), final([1])]),
         ("g-counter", "wrong-total", [ADD, MAYBE, final(3)]),
+        ("g-counter", "excess-total", [ADD, read(2), ADD, final(2)]),
         ("pn-counter", "wrong-total", [ADD, Call("add", -4, outcome="fail"), final(-3)]),
     ],
 )
@@ -94,6 +95,11 @@ def test_history_without_a_proven_anomaly(workload: str, calls: list[Call], reas
 def test_value_of_another_workload_is_rejected(workload: str, call: Call) -> None:
     with pytest.raises(Malformed):
         check(workload, build_history([call]))
+
+
+def test_stale_read_before_the_final_reads_is_no_warning() -> None:
+    result = check("g-counter", build_history([ADD, read(0), final(1)]))
+    assert (result.verdict, warning_names(result)) == (Verdict.PASS, set())
 
 
 def test_element_listed_twice_is_only_a_warning() -> None:
