@@ -11,6 +11,17 @@ _SECRET_NAME = re.compile(
     r"|(?:api|access|private|session)[_-]?key|session[_-]?(?:id|data)|(?:require|master|primary)(?:pass|auth)"
     r"|(?<![a-z])(?:pass|pwd|auth|sig|otp|cvv|cvc)(?![\w-])"
 )
+# A number under such a name orders, identifies or counts something, however long it is.
+_PLAIN_NUMBER_NAME = re.compile(r"(?i)fenc|(?<![a-z])(?:lock|lease|page)|tokens$|token[_-]?(?:count|id|limit)")
+_TOKEN_DIGITS_MIN = 6  # as in a one-time code; a fencing token under a bare `token` rarely gets that far in a test
+# A part of a key that follows a name, as in `session:VALUE`. It looks generated: it is a UUID, has a long word with a
+# digit, or has capitals in a row, unlike camelCase. A shorter part is usually the ID of a user.
+_KEY_PART = re.compile(
+    r"""(?x) (?<![\w-]) (?P<name> [\w-]++ ) :++
+    (?= [\w-]{0,64}? (?: (?=[^\W_]{12}) [^\W_]{0,64}? \d | [a-z][A-Z]{2} ) | [0-9a-f]{8} (?:-[0-9a-f]{4}){3} - )
+    (?P<value> [\w-]{12,}+ ) (?!@)"""
+)
+_SESSION_NAME = re.compile(r"(?i)(?<![a-z])(?:sess|sessions?|sid)$")
 # A field of JSON, even inside another string, or of a form or a URL. Its value may have been cut off.
 _FIELD = re.compile(r"""(?x) (?<![\w%.\[\]-]) (?P<name> [\w%.\[\]-]++ ) (?: \\*+["']\ ?:\ ? | = )""")
 _FIELD_VALUE = re.compile(
@@ -43,8 +54,10 @@ def is_secret_name(text: str) -> bool:
 
 
 def is_secret(name: str, value: str) -> bool:
-    """Return whether a value under this name is a secret. A token that is a number is a fencing token or a count."""
-    return is_secret_name(name.lower().replace("token", "") if value.isdecimal() else name)
+    """Return whether a value under this name is a secret. A number can be a fencing token or a count."""
+    if value.isdecimal() and (len(value) < _TOKEN_DIGITS_MIN or _PLAIN_NUMBER_NAME.search(name.strip())):
+        name = name.lower().replace("token", "")
+    return is_secret_name(name)
 
 
 def mask_secrets(text: str) -> str:
@@ -53,6 +66,8 @@ def mask_secrets(text: str) -> str:
     if text.isalnum():  # most values, for which the patterns would take most of the decoder's time
         return text
     text = _PRIVATE_KEY.sub(rf"\1{MASK}", text)
+    if ":" in text:
+        text = _KEY_PART.sub(_mask_key_part, text)
     parts, end = [], 0
     for field in _FIELD.finditer(text):
         if field.start() >= end and is_secret_name(field["name"]):
@@ -63,6 +78,12 @@ def mask_secrets(text: str) -> str:
     masked = _BARE_SECRET.sub(MASK, "".join(parts) + text[end:])
     # In one piece, `mask_credentials` would take the rest of a form for the rest of a masked password.
     return MASK.join(map(mask_credentials, masked.split(MASK)))
+
+
+def _mask_key_part(part: re.Match[str]) -> str:
+    if _SESSION_NAME.search(part["name"]) or is_secret(part["name"], part["value"]):
+        return part[0].removesuffix(part["value"]) + MASK
+    return part[0]
 
 
 def _mask_card(candidate: re.Match[str]) -> str:
