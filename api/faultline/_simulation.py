@@ -1,11 +1,12 @@
 """`simulate`: runs the built-in cluster, a user's program or real servers in the simulator, like `faultline sim`."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from faultline._connection import StrPath, borrow_engine
 from faultline._errors import UsageError
+from faultline._report import Latency
 from faultline._verdicts import BaseReport, Violation
 
 
@@ -26,11 +27,14 @@ class SimulationReport(BaseReport):
         seeds: The number of seeds that ran.
         failures: The failing seeds. For a program, there is one for each kind of failure.
         trace_hash: A digest of all runs. The same arguments give the same digest.
+        latency: For each zone, over all runs, in simulated time. It is empty without `zones`. Random faults and random
+            conditions add to it, unless you pass `faults="none"` and `calm=True`.
     """
 
     seeds: int
     failures: tuple[SeedFailure, ...]
     trace_hash: str
+    latency: Mapping[str, Latency] = field(repr=False, default_factory=dict)
 
 
 def simulate(

@@ -1,9 +1,11 @@
 """Measures what the clients of each zone experience, and knows how long their requests take when nothing is wrong."""
 
-from collections import Counter, defaultdict, deque
+from collections import Counter, deque
 from collections.abc import Callable
 from statistics import median_low
 from typing import Final, NamedTuple
+
+import msgspec
 
 from cluster.commands.zones import NO_ZONES, Zones
 from cluster.core.types import SECOND, Micros, NodeId
@@ -54,6 +56,28 @@ class _ZoneRecord:
             samples.append(_Sample(line.at_us, line.at_us - invoked_us))
 
 
+class RunLatencies(msgspec.Struct):
+    """The latencies of all served requests of one or more runs. Each key is a zone and a bucket."""
+
+    writes: Counter[tuple[str, int]] = msgspec.field(default_factory=Counter)
+    reads: Counter[tuple[str, int]] = msgspec.field(default_factory=Counter)
+
+    def add(self, zone: str, completion: HistoryLine, invoked_us: Micros) -> None:
+        if _is_served(completion):
+            buckets = self.reads if completion.f == "read" else self.writes
+            buckets[zone, (completion.at_us - invoked_us) // _BUCKET_US] += 1
+
+    def merge(self, other: RunLatencies) -> None:
+        self.writes.update(other.writes)
+        self.reads.update(other.reads)
+
+    def find_write_median_us(self, zone: str) -> Micros | None:
+        return _find_run_median_us(self.writes, zone)
+
+    def find_read_median_us(self, zone: str) -> Micros | None:
+        return _find_run_median_us(self.reads, zone)
+
+
 class ZoneMeter:
     """Feed it the lab's events, and the history in time order. It does nothing in a cluster without zones.
 
@@ -71,8 +95,7 @@ class ZoneMeter:
         self._leader: NodeId = ""  # the node that served the latest request
         self._invoked_us: dict[int, Micros] = {}  # by process
         self._records: dict[str, _ZoneRecord] = {}
-        self._run_writes = defaultdict[str, Counter[int]](Counter)  # by zone and bucket
-        self._run_reads = defaultdict[str, Counter[int]](Counter)
+        self._run_latencies = RunLatencies()
 
     def handle_event(self, event: Event) -> None:
         if isinstance(event, LabOpened):
@@ -113,8 +136,7 @@ class ZoneMeter:
         if _is_served(line):
             self._leader = line.node
             if invoked_us is not None:
-                buckets = self._run_reads[zone] if line.f == "read" else self._run_writes[zone]
-                buckets[(line.at_us - invoked_us) // _BUCKET_US] += 1
+                self._run_latencies.add(zone, line, invoked_us)
         if zone == self._zones.zone_of_client(client):
             self._records[zone].add(line, client, invoked_us)
 
@@ -143,8 +165,8 @@ class ZoneMeter:
             write_us=_find_median_us(record.writes, now_us),
             read_us=_find_median_us(record.reads, now_us),
             unserved_us=max(0, unserved_us),
-            run_write_us=_find_run_median_us(self._run_writes[name]),
-            run_read_us=_find_run_median_us(self._run_reads[name]),
+            run_write_us=self._run_latencies.find_write_median_us(name),
+            run_read_us=self._run_latencies.find_read_median_us(name),
         )
 
 
@@ -152,7 +174,8 @@ def _is_served(line: HistoryLine) -> bool:
     return line.kind == "ok" or line.error == NOT_SWAPPED
 
 
-def _find_run_median_us(buckets: Counter[int]) -> Micros | None:
+def _find_run_median_us(counts: Counter[tuple[str, int]], zone: str) -> Micros | None:
+    buckets = Counter({bucket: count for (name, bucket), count in counts.items() if name == zone})
     remaining = (buckets.total() + 1) // 2
     for bucket in sorted(buckets):
         remaining -= buckets[bucket]

@@ -9,6 +9,7 @@ from copy import copy
 import msgspec
 
 from cluster.check.violation import Violation
+from cluster.check.zone_meter import RunLatencies
 from cluster.reports.skips import Skips
 from cluster.scripts.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.scripts.results import LineResult
@@ -37,6 +38,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
         gossip_cases: For each gossip and failure detector invariant, the number of times that it was checked.
         raft_cases: Whether each Raft invariant, and linearizability, had a case.
         gossip_notes: What the gossip and failure detector checks could not judge.
+        latencies: The latencies of each zone's clients. It is empty without zones.
     """
 
     setup: Setup
@@ -59,6 +61,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     skips: Skips = msgspec.field(default_factory=Skips)
     raft_cases: dict[str, bool] = {}
     gossip_notes: tuple[str, ...] = ()
+    latencies: RunLatencies = msgspec.field(default_factory=RunLatencies)
 
 
 def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
@@ -72,8 +75,8 @@ def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
 def run_whole_script(setup: Setup) -> Outcome:
     """Run one seed like `run`, but finish the script even if one of its `expect` assertions fails.
 
-    The rest of the script affects only `lines`, `rejected_lines`, `skips` and `later_violation`, which holds any
-    safety violation found after the failed assertion. All other fields are the same as from `run`.
+    The rest of the script affects only `lines`, `rejected_lines`, `skips`, `latencies` and `later_violation`, which
+    holds any safety violation found after the failed assertion. All other fields are the same as from `run`.
     """
     simulation = SteppedRun(setup)
     while not simulation.is_finished:
@@ -125,4 +128,5 @@ def build_outcome(simulation: SteppedRun) -> Outcome:
         skips=world.checker.skips,
         raft_cases=world.checker.find_cases(),
         gossip_notes=world.gossip_checker.list_notes(),
+        latencies=world.checker.latencies,
     )

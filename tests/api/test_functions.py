@@ -107,6 +107,17 @@ def test_simulate_runs_the_same_traces_as_the_command(capsys):
     document = json.loads(capsys.readouterr().out)
     assert (report.verdict, report.seeds, report.trace_hash) == ("pass", 2, document["trace_hash"])
     assert report.details.keys() == document.keys()
+    assert report.latency == {}
+
+
+def test_simulate_reports_the_latency_of_each_zone():
+    """The leader commits within us, so a request takes only its client's round trip."""
+    zones = "us=n1,n2,n3 eu=n4 ap=n5 rtt=40ms clients=us,eu"
+    script = "at 0 transfer us\nat 5 expect writes within 1s"
+    latency = faultline.simulate(script, seeds=range(2), steps=100, zones=zones, calm=True).latency
+    assert latency["us"].write < 0.005
+    assert 0.040 <= latency["eu"].read < latency["eu"].write < 0.045
+    assert latency["ap"] == faultline.Latency(write=None, read=None)
 
 
 def test_simulate_saves_a_failure_that_the_command_reproduces(tmp_path):

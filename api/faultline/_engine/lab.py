@@ -13,7 +13,7 @@ from cluster.clock.monotonic import now_us
 from cluster.commands import display_command, model, parse
 from cluster.commands.words import ParseError, did_you_mean
 from cluster.core.kv.ops import READ_MODES
-from cluster.core.types import SECOND, Micros
+from cluster.core.types import SECOND
 from cluster.lab.session.commander import APPLY_TIMEOUT_S
 from cluster.lab.session.driver import READY_TIMEOUT_S
 from cluster.lab.session.journal import check_recording_path
@@ -32,7 +32,7 @@ from faultline._engine.client import LabClient
 from faultline._engine.events import EventTranslator
 from faultline._engine.log_files import claim_logs
 from faultline._engine.options import LabOptions, choose, convert_options
-from faultline._engine.report import build_report
+from faultline._engine.report import build_report, convert_latency
 from faultline._errors import (
     CommandFailed,
     CommandRejected,
@@ -253,7 +253,7 @@ class EngineLab:
         latencies = dict.fromkeys(view.zones.client_zones, Latency(None, None))
         for service in view.ops.service.zones if view.ops and view.ops.service else ():
             if service.zone in latencies:
-                latencies[service.zone] = Latency(_to_seconds(service.write_us), _to_seconds(service.read_us))
+                latencies[service.zone] = convert_latency(service.write_us, service.read_us)
         return latencies
 
     async def put(self, key: str, value: str, zone: str | None) -> None:
@@ -295,10 +295,6 @@ class EngineLab:
                 "without leading or trailing spaces"
             )
         return await self.run(text)
-
-
-def _to_seconds(duration_us: Micros | None) -> float | None:
-    return None if duration_us is None else duration_us / SECOND
 
 
 async def _execute(client: LabClient, text: str, typed: str) -> CommandResult:

@@ -4,6 +4,7 @@ from typing import cast
 
 import msgspec
 
+from cluster.core.types import SECOND, Micros
 from cluster.lab.session.driver import LabDriver
 from cluster.reports.report import LabReport
 from cluster.reports.user_node_report import UserNodeReport, derive_user_node_verdict, list_checks
@@ -67,6 +68,12 @@ def build_report(driver: LabDriver) -> Report:
             for zone in reporter.zones.list_entries()
         },
     )
+
+
+def convert_latency(write_us: Micros | None, read_us: Micros | None) -> Latency:
+    write = None if write_us is None else write_us / SECOND
+    read = None if read_us is None else read_us / SECOND
+    return Latency(write, read)
 
 
 def _to_seconds(duration_ms: float | None) -> float | None:

@@ -15,7 +15,7 @@ from cluster.sim.sweep.options import build_template
 from cluster.sim.sweep.report import SweepReport, build_report
 from cluster.sim.sweep.repro_files import write_repros
 from cluster.sim.sweep.seeds import sweep
-from cluster.sim.sweep.totals import Failure
+from cluster.sim.sweep.totals import Failure, SweepTotals
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.specs import UserNodeOptions
@@ -32,7 +32,9 @@ from cluster.user_systems.sim.setup import parse_commands
 from cluster.user_systems.targets import kind_of
 from cluster.user_systems.workloads import WORKLOADS
 from faultline._engine.options import as_names, choose, convert_options, parse_tuning, reject_options
+from faultline._engine.report import convert_latency
 from faultline._errors import EnvironmentFailed, UsageError
+from faultline._report import Latency
 from faultline._simulation import SeedFailure, SimulationReport
 from faultline._verdicts import Violation
 
@@ -204,7 +206,16 @@ def _build_report(
         seeds=report.totals.seed_count,
         failures=tuple(failures),
         trace_hash=report.totals.trace_hash,
+        latency=_measure_zones(report.totals) if isinstance(report, SweepReport) else {},
     )
+
+
+def _measure_zones(totals: SweepTotals) -> dict[str, Latency]:
+    latencies = totals.latencies
+    return {
+        zone: convert_latency(latencies.find_write_median_us(zone), latencies.find_read_median_us(zone))
+        for zone in totals.template.zones.names
+    }
 
 
 def _convert_failure(failure: Failure, repros: Mapping[int, str]) -> SeedFailure:

@@ -20,6 +20,7 @@ from cluster.check.invariants.monitor import Monitor
 from cluster.check.invariants.pre_vote_quorum import PreVoteQuorum
 from cluster.check.live_checker import LiveChecker
 from cluster.check.violation import Violation
+from cluster.check.zone_meter import RunLatencies
 from cluster.core.effects import AppliedDigest, LeaderCommitted, ReplicaEvent, VerdictChanged
 from cluster.core.raft.ready import (
     MembershipChanged,
@@ -120,6 +121,7 @@ class RunChecker:
         self._checker = LiveChecker()
         self._history_checks = (*self._monitors.handlers_of(HistoryLine), self._checker.feed)
         self.counters = RunCounters()
+        self.latencies = RunLatencies()
         self.skips = Skips()
         self.dropped = 0
         self.is_state_check_due = False  # the node that is handling an input has changed its role or vote

@@ -8,6 +8,7 @@ from collections import Counter
 import msgspec
 
 from cluster.check.violation import Violation
+from cluster.check.zone_meter import RunLatencies
 from cluster.reports.skips import RunWarning, Skips
 from cluster.scripts.results import list_line_notes
 from cluster.scripts.verdict import add_script_findings
@@ -47,6 +48,7 @@ class SweepTotals(BaseTotals):
     template: Setup = Setup(seed=0, fault_kinds=())  # the setup of every run, apart from the seed
     cases: Counter[str] = msgspec.field(default_factory=Counter)  # by check, including those with none
     gossip_notes: list[str] = msgspec.field(default_factory=list)  # of the first seed that has any
+    latencies: RunLatencies = msgspec.field(default_factory=RunLatencies)
 
     def derive_verdict(self) -> RunVerdict:
         """Combine the violations, the unchecked histories and the script results into a verdict with an exit code."""
@@ -108,6 +110,7 @@ class SweepTotals(BaseTotals):
         self.virtual_us += outcome.virtual_us
         self.counters.add(outcome.exercised)
         self.skips.merge(outcome.skips)
+        self.latencies.merge(outcome.latencies)
         self.violating_seeds += outcome.violation is not None
         self.unchecked_seeds += bool(outcome.unchecked_reason)
         self.rejected_lines.update(outcome.rejected_lines)

@@ -86,6 +86,8 @@ class Client:
         self._last_read_values: dict[str, str | None] = {}
         self._operation: Operation | None = None
         self._token = 0  # identifies the request of the current attempt; 0 between operations
+        self._invoked_us: Micros = 0
+        self._invoked_in = ""  # the zone, which `clients in` can change during an operation
         self._attempts = 0
         self._retries = RetrySession(self._retry_policy())
         self._session_request: NumberedWrite | None = None  # the current operation, if it is sent in a session
@@ -350,4 +352,9 @@ class Client:
             return  # the history contains only register operations
         assert isinstance(operation, (Get, Put, Cas))
         line = HistoryLine(self.process, kind, f, operation.key, value, self._world.now, node or self.target, error)
+        if kind == "invoke":
+            self._invoked_us = line.at_us
+            self._invoked_in = self.zone
+        elif self._invoked_in:
+            self._world.checker.latencies.add(self._invoked_in, line, self._invoked_us)
         self._world.checker.check_history_line(line)
