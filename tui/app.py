@@ -428,6 +428,7 @@ class FaultlineApp(App[None]):
         timeout = TOAST_S_PRESENTING if has_audience else TOAST_S
         if has_audience:
             text = redact_paths(text)
+        text = self.store.ui.adapt_commands(text)
         toast = Toast(make_printable(self.store.ui.hide_secrets(text)), is_error=bad)
         if bad and toast in self._toasts[-1:]:
             return  # a repeated key would fill the screen with copies

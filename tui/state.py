@@ -7,6 +7,7 @@ Each mode keeps its own selections in a subclass of `ModeState`. For example, `u
 the lab's selected node.
 """
 
+from collections.abc import Callable
 from typing import Literal, NamedTuple
 
 import msgspec
@@ -148,6 +149,7 @@ class UiState(msgspec.Struct, frozen=True):
         is_new_user: Whether the user has never sent a command.
         history: The command history, oldest first.
         secrets: The values that are hidden when the user types them, and that stay out of the saved history.
+        adapt_commands: Rewrites the commands that a text suggests, so that the user can run them as shown.
         tabs: The tabs in the title bar.
         records: One `ModeState` for each mode whose state has been changed. Read them with `mode_state`.
     """
@@ -176,6 +178,7 @@ class UiState(msgspec.Struct, frozen=True):
     is_new_user: bool = False
     history: tuple[str, ...] = ()
     secrets: tuple[str, ...] = ()
+    adapt_commands: Callable[[str], str] = str
     tabs: tuple[Tab, ...] = ()
     records: tuple[ModeState, ...] = ()
 

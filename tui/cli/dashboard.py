@@ -24,7 +24,7 @@ from tui.cli.exits import TRACEBACK_HINT, TRACEBACK_VARIABLE, wrap_for_stderr
 from tui.cli.handover import HANDOVER
 from tui.cli.idle_gc import collect_when_idle
 from tui.cli.input_lines import build_read_error
-from tui.cli.launcher_name import with_launcher_name
+from tui.cli.launcher_name import with_launcher_name, with_public_launcher_name
 from tui.cli.script_player import run_script_when_ready
 from tui.cli.splash import Splash
 from tui.cli.user_paths import config_file, state_home
@@ -75,6 +75,7 @@ def build_app(
     HANDOVER.display_variables = {f"FAULTLINE_{key.upper()}": value for key, value in given.items() if value}
     config = load_config(given, os.environ, config_file(), home)
     ui = replace(ui, ascii=config.of("glyphs") == "ascii", is_new_user=config.is_new_user, history=config.history)
+    ui = replace(ui, adapt_commands=with_public_launcher_name)  # an audience or a browser may see the screen
     return FaultlineApp(
         session,
         initial_view,

@@ -257,7 +257,7 @@ class ModeScreen(CompleteFrames):
         status = self._find_widget("status")
         toast_rows = draw_toasts(self.toasts, self.size.width)
         if ui.prompt is not None:
-            prompt = _hide_secrets(ui.prompt, ui)
+            prompt = _adapt_prompt(ui.prompt, ui)
             rows = prompt_rows(prompt, narrator.content_width, narrator.content_height + 1)
             rows += [()] * (narrator.content_height + 1 - len(rows))
             changed += narrator.show(rows[:-1]) + status.show(rows[-1:] + toast_rows)
@@ -319,8 +319,8 @@ class ModeScreen(CompleteFrames):
         self.post_message(self.KeyPressed("paste", event.text))
 
 
-def _hide_secrets(prompt: Prompt, ui: UiState) -> Prompt:
-    preview = tuple(line._replace(text=ui.hide_secrets(line.text)) for line in prompt.preview)
+def _adapt_prompt(prompt: Prompt, ui: UiState) -> Prompt:
+    preview = tuple(line._replace(text=ui.adapt_commands(ui.hide_secrets(line.text))) for line in prompt.preview)
     return replace(prompt, value=ui.hide_secrets(prompt.value), preview=preview)
 
 

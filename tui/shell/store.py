@@ -202,7 +202,8 @@ class Store:
         if event.ok and verb is not None and verb.verb in ("set", "rtt"):
             asked = message_includes_command = isinstance(parse(text, self.view.dialect), SetAtNodes | SetRoundTrip)
         text = name_servers(self.view, text)  # keys send node IDs
-        return CommandResponse(text, event.ok, event.answer, undoable, asked, message_includes_command)
+        answer = self.ui.adapt_commands(event.answer)
+        return CommandResponse(text, event.ok, answer, undoable, asked, message_includes_command)
 
     def _reconcile(self, ui: UiState) -> UiState:
         for reconciler in self._reconcilers:

@@ -129,6 +129,7 @@ class DiagramNavigator:
 
     def show_notice(self, text: str) -> None:
         text = self._store.ui.hide_secrets(text)  # it can quote a search or a command
+        text = self._store.ui.adapt_commands(text)
         if text != self._state.notice:
             self._set_state(replace(self._state, notice=text))
 

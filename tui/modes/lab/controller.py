@@ -271,7 +271,7 @@ class LabController(SelectionController):
             label="Keep running",
             short_label="Keep",
             hint="keep the lab",
-            explanation="Press k to keep the lab running; reconnect with faultline attach.",
+            explanation=store.ui.adapt_commands("Press k to keep the lab running; reconnect with faultline attach."),
             begin=lambda: self._dashboard.submit("keep"),
             is_done=lambda: store.view.kept,
         )

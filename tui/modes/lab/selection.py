@@ -50,7 +50,7 @@ class SelectionController(Controller):
         if self._store.ui.has_lab:
             self._store.dispatch(r.ScreenChosen(screen, self._dashboard.pane_count()))
         else:
-            self._dashboard.show_toast("no lab is running: run faultline without arguments to start one", bad=True)
+            self._dashboard.show_toast("no lab is running: run `faultline` without arguments to start one", bad=True)
 
     def _toggle_event_list(self) -> None:
         ui = self._store.ui

@@ -71,16 +71,16 @@ def help_entries(modes: ModeSet, ui: UiState, query: str = "") -> list[HelpEntry
 
 
 def _entry_for_action(action: Action, topic: str, ui: UiState) -> HelpEntry:
-    text = action.help + _WARNING_BY_DANGER.get(action.danger, "")
+    text = ui.adapt_commands(action.help) + _WARNING_BY_DANGER.get(action.danger, "")
     keywords = " ".join((action.keywords, action.name, *(BY_STORED_NAME[action.verb].spellings if action.verb else ())))
     return HelpEntry(action.name, topic, action.key_label, action.label, text, action.is_allowed(ui), keywords)
 
 
 def _entry_for_verb(verb: Verb, ui: UiState) -> HelpEntry:
     keywords = " ".join((verb.usage, *verb.spellings))
-    return HelpEntry(
-        f":{verb.name}", COMMANDS_TOPIC, ":", verb.name, verb.help, ui.armed or verb.danger == NO_DANGER, keywords
-    )
+    text = ui.adapt_commands(verb.help)
+    is_allowed = ui.armed or verb.danger == NO_DANGER
+    return HelpEntry(f":{verb.name}", COMMANDS_TOPIC, ":", verb.name, text, is_allowed, keywords)
 
 
 def _rank_match(entry: HelpEntry, query: str, words: list[str]) -> int | None:

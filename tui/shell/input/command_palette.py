@@ -31,16 +31,19 @@ class ActionProvider(Provider):
             if action.name != "palette"
         )
 
+    def _describe(self, action: Action) -> str:
+        return cast("HasKeyboard", self.app).store.ui.adapt_commands(action.help)
+
     async def discover(self) -> Hits:
         for action, run in self._offered_actions():
-            yield DiscoveryHit(_title_of_action(action), run, help=action.help)
+            yield DiscoveryHit(_title_of_action(action), run, help=self._describe(action))
 
     async def search(self, query: str) -> Hits:
         matcher = self.matcher(query)
         for action, run in self._offered_actions():
             score = max(matcher.match(_title_of_action(action)), 0.7 * matcher.match(action.help))
             if score > 0:
-                yield Hit(score, matcher.highlight(_title_of_action(action)), run, help=action.help)
+                yield Hit(score, matcher.highlight(_title_of_action(action)), run, help=self._describe(action))
 
 
 def _title_of_action(action: Action) -> str:

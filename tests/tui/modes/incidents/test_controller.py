@@ -396,7 +396,7 @@ def test_escape_stays_in_the_catalog_without_a_lab() -> None:
     bench = Bench(has_lab=False)
     assert bench.press("escape", "escape").ui.screen == "incidents"
     assert bench.press("1").ui.screen == "incidents"
-    assert bench.said == ["no lab is running: run faultline without arguments to start one"]
+    assert bench.said == ["no lab is running: run `faultline` without arguments to start one"]
 
 
 def test_escape_leaves_zoom_before_the_run_screen() -> None:

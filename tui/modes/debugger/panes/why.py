@@ -108,7 +108,7 @@ def _format_time(branch: Branch, reason: Reason) -> str:
 
 def _output_entries(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
     """Return an entry for each output line, as (indentation, text)."""
-    return [_build_entry(ui.hide_secrets(text)) for text in view.output_lines]
+    return [_build_entry(ui.adapt_commands(ui.hide_secrets(text))) for text in view.output_lines]
 
 
 def _build_entry(text: str, prefix: str = "") -> tuple[str, str]:
