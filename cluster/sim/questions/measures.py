@@ -3,12 +3,17 @@
 The test is the exact rank-sum test (Mann-Whitney). If a change does nothing, every way of dividing the reruns into two
 sides is equally likely. For example, five reruns with an election against five without one is the most extreme of 252
 divisions. With its mirror image, that gives p = 2/252.
+
+That test ignores that the two reruns of a pair share their random numbers. If a fault is only shortened, both have the
+same suspicions until then, and the sides overlap although the changed rerun has fewer in every pair. The sign test sees
+that, so it can decide a close call.
 """
 
 from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from math import comb
+from operator import lt
 from typing import Final
 
 import msgspec
@@ -137,7 +142,7 @@ def compare_sides(
             continue
         before = tuple(run[name] for run in runs[:count])
         after = tuple(run[name] for run in runs[count:])
-        p_value = compute_p_value(before, after)
+        p_value = compute_paired_p_value(before, after)
         measures[name] = Measure(
             original=before,
             changed=after,
@@ -182,6 +187,19 @@ def _list_medians(side: Sequence[Observation], zone: str) -> tuple[Median, ...]:
 
 def _list_unfinished(side: Sequence[Observation], name: str, end_us: Micros) -> tuple[int, ...]:
     return tuple(index for index, seen in enumerate(side) if is_unfinished(seen, name, end_us))
+
+
+def compute_paired_p_value(before: Sequence[int], after: Sequence[int]) -> float:
+    """Return the p-value of the rank-sum test or, if that is a close call and the pairs agree, of the sign test."""
+    p_value = compute_p_value(before, after)
+    # Pairs also agree on a difference that is far smaller than the one between seeds, which nobody would notice.
+    if p_value >= _CLOSE_CALL_P_VALUE_MAX:
+        return p_value
+    rises = sum(map(lt, before, after, strict=True))
+    falls = sum(map(lt, after, before, strict=True))
+    as_extreme = sum(comb(rises + falls, count) for count in range(min(rises, falls) + 1))
+    sign_p_value = 2 * as_extreme / (1 << (rises + falls))
+    return min(p_value, 2 * sign_p_value)  # doubled, because it is a second chance
 
 
 def compute_p_value(first: Sequence[int], second: Sequence[int]) -> float:
