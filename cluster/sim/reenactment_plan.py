@@ -106,6 +106,7 @@ class LiveOutcome(msgspec.Struct, frozen=True, kw_only=True):
         suspected_at_us: The times at which a node began to suspect another.
         outages, slow_periods: Each is a start and an end. `outages` is None if the run has no record of its clients.
         write_latencies: In time order. A latency is listed again only when it has changed by a few percent.
+        is_service_final: Whether the periods are complete, as they are once the lab has stopped.
     """
 
     older_faults: list[int]
@@ -115,6 +116,7 @@ class LiveOutcome(msgspec.Struct, frozen=True, kw_only=True):
     outages: list[tuple[Micros, Micros]] | None
     slow_periods: list[tuple[Micros, Micros]]
     write_latencies: list[WriteLatency] = []
+    is_service_final: bool = False
 
     def find_write_us(self, zone: str, at_us: Micros) -> Micros | None:
         """Return the median latency of the live writes from `zone` shortly before a time, or None if it is unknown."""

@@ -9,7 +9,7 @@ from cluster.sim.questions.question import Question
 from cluster.sim.questions.zone_writes import Median
 from cluster.sim.reenactment_plan import LiveOutcome
 
-# A lab reports a gap only when it can tell an outage from slowness, which takes up to this long.
+# A running lab reports a gap only when it can tell an outage from slowness, which takes up to this long.
 _REPORT_DELAY_US: Final[Micros] = 1_600 * MS
 
 
@@ -40,7 +40,7 @@ def find_real_run(question: Question, actual: Observation, end_us: Micros) -> Re
         seen = _observe_live_run(live, question.start_us, min(end_us, plan.steered_until_us))
         unknown = [m.TWO_LEADERS, m.VIOLATIONS]
         is_too_early = seen.end_us < min(end_us, question.start_us + _REPORT_DELAY_US) and not seen.client_outages
-        if live.outages is None or is_too_early:
+        if live.outages is None or (is_too_early and not live.is_service_final):
             unknown += [m.OUTAGE, m.SLOW]
     else:
         seen = actual

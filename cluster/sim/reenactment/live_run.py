@@ -159,6 +159,11 @@ class LiveRun:
         """
         return self._service.clip(after_us, until_us)
 
+    @property
+    def is_service_final(self) -> bool:
+        """Whether every gap up to the end of the run has been judged."""
+        return self._service.is_final
+
     @cached_property
     def _service(self) -> LiveService:
         reports = [event for event in self._events if isinstance(event, e.OpsCounted) and event.service]

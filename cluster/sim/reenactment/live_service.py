@@ -26,12 +26,16 @@ _LATENCY_INTERVAL_MIN_US: Final[Micros] = 2 * SECOND
 
 
 class LiveService(NamedTuple):
-    """The periods of a whole run. `busy` are those in which clients were running."""
+    """The periods of a whole run. `busy` are those in which clients were running.
+
+    Unless it `is_final`, the lab may not have reported the newest gap yet.
+    """
 
     outages: list[Period]
     slow_periods: list[Period]
     busy: list[Period]
     is_down: bool
+    is_final: bool
 
     def clip(self, after_us: Micros, until_us: Micros) -> Service | None:
         outages = _clip(self.outages, after_us, until_us)
@@ -58,7 +62,7 @@ def summarize_report(event: OpsCounted) -> object:
         return None
     # An outage that is under way lasts until further notice, so hours of it need no more events.
     outage_us = None if report.is_down else report.outage_us
-    return (_is_busy(event), report.outage_count, outage_us, report.slow_us, report.likely_outages)
+    return (_is_busy(event), report.outage_count, outage_us, report.slow_us, report.likely_outages, report.is_final)
 
 
 def find_write_latencies(event: OpsCounted) -> dict[str, Micros | None]:
@@ -87,7 +91,7 @@ def collect_reports(events: Sequence[OpsCounted], to_clock: ToClock, end_us: Mic
     outages: list[Period] = []
     slow_periods: list[Period] = []
     busy: list[Period] = []
-    is_down = False
+    is_down = is_final = False
     for event in events:
         report = event.service
         assert report is not None, "the caller leaves out the events of earlier releases"
@@ -97,6 +101,7 @@ def collect_reports(events: Sequence[OpsCounted], to_clock: ToClock, end_us: Mic
         _merge(slow_periods, report.slow_periods, shift_us)
         if event is events[-1]:
             is_down = report.is_down
+            is_final = report.is_final
             if is_down and outages and not report.is_final:
                 outages[-1] = Period(outages[-1].begin_us, end_us)
             outages += _shift(report.likely_outages, shift_us)
@@ -105,7 +110,7 @@ def collect_reports(events: Sequence[OpsCounted], to_clock: ToClock, end_us: Mic
             busy.append(Period(at_us, end_us))
         elif was_busy and not _is_busy(event):
             busy[-1] = Period(busy[-1].begin_us, at_us)
-    return LiveService(sorted(outages), slow_periods, busy, is_down)
+    return LiveService(sorted(outages), slow_periods, busy, is_down, is_final)
 
 
 def measure_history(
@@ -127,7 +132,7 @@ def measure_history(
         else:
             busy.append(Period(at_us, at_us))
     service = reporter.meter.measure(end_us, is_final=True)
-    return LiveService(list(service.outages), list(service.slow_periods), busy, service.is_down)
+    return LiveService(list(service.outages), list(service.slow_periods), busy, service.is_down, is_final=True)
 
 
 def _is_busy(event: OpsCounted) -> bool:

@@ -230,6 +230,7 @@ def _find_live_outcome(run: LiveRun, commands: Sequence[LiveCommand], window: Wi
         outages=None if service is None else _list_outages(service, window.known_us),
         slow_periods=[] if service is None else list(service.slow_periods),
         write_latencies=run.list_write_latencies(window.warm_us, window.known_us),
+        is_service_final=run.is_service_final,
     )
 
 

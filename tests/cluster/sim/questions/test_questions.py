@@ -27,7 +27,8 @@ from cluster.sim.run import run
 from cluster.sim.scripting.overrides import Reseed, format_override, parse_override
 from cluster.sim.setup import Setup
 from cluster.sim.workload import lab_clients
-from cluster.telemetry.events import NodeReady, RoleReported, RumourLearned
+from cluster.telemetry.event_types.service_report import ServiceReport
+from cluster.telemetry.events import NodeReady, OpsCounted, RoleReported, RumourLearned
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 from cluster.telemetry.specs import LabSpec, WorkloadSpec
@@ -79,6 +80,14 @@ def test_p_value_is_exact_also_with_ties() -> None:
     assert measures.compute_p_value([0] * 5, [0, 1, 1, 1, 1]) == 12 / 252
     assert measures.compute_p_value([1, 2, 4], [3, 5, 6]) == 4 / 20
     assert measures.compute_p_value([7] * 5, [7] * 5) == 1
+
+
+def test_pairs_that_agree_decide_a_close_call() -> None:
+    before = (19, 21, 21, 13, 13, 15, 16, 27, 15, 24)
+    after = (16, 18, 10, 9, 7, 9, 12, 17, 11, 21)
+    assert measures.compute_paired_p_value(before, after) == 4 / 1024
+    assert measures.compute_paired_p_value(before, after[::-1]) == measures.compute_p_value(before, after) > 0.01
+    assert measures.compute_paired_p_value(before, [count - 1 for count in before]) > 0.2
 
 
 def test_invalid_questions_are_explained() -> None:
@@ -312,11 +321,28 @@ def reenact_script(*script: str, edit=lambda event: event, until_us=10**9, fault
     return Debugger(reenact(known, fault_id=fault_id), lambda name, data: None)
 
 
+def replace_history_by_report(event, *, is_final: bool):
+    if not isinstance(event, HistoryLine):
+        return event
+    report = ServiceReport(now_us=event.at_us, decided_us=event.at_us, is_final=is_final)
+    return OpsCounted(event.at_us, 1, 1, 0, 0, 0, 0, 40, service=report)
+
+
 @pytest.mark.exhaustive
 def test_outage_that_the_lab_may_not_have_reported_yet_is_unknown() -> None:
     script = ("at 0 workload 40", "at 1 pause follower for 1s")
     assert ask(reenact_script(*script), "drop fault").real[measures.OUTAGE] == 0
-    assert measures.OUTAGE not in ask(reenact_script(*script, until_us=1_500 * MS), "drop fault").real
+    for is_final in (False, True):
+        edit = partial(replace_history_by_report, is_final=is_final)
+        real = ask(reenact_script(*script, edit=edit, until_us=1_500 * MS), "drop fault").real
+        assert real.get(measures.OUTAGE) == (0 if is_final else None)
+
+
+@pytest.mark.exhaustive
+def test_history_shows_the_outage_of_a_run_that_ends_soon_after_its_fault() -> None:
+    for target, has_outage in (("follower", False), ("all", True)):
+        debugger = reenact_script("at 0 workload 40", f"at 1 pause {target} for 1s", until_us=1_700 * MS)
+        assert bool(ask(debugger, "drop fault").real[measures.OUTAGE]) == has_outage
 
 
 @pytest.mark.exhaustive
