@@ -164,7 +164,8 @@ class Conditions:
         if isinstance(command, model.Throttle):
             queued_us = self._measure_queueing_us(fault, link)
             strength = self._share_lost(messages, "throttle") + queued_us / max(1, self.end_us - self.start_us)
-            end_us = fault.end_us + queued_us  # the queue drains after the fault
+            # On a connection, later messages wait until the queue has drained. Later datagrams overtake it.
+            end_us = fault.end_us if self._is_background else fault.end_us + queued_us
             return Hindrance(Blocker("throttle", fault=fault.id), fault.start_us, end_us, min(1.0, strength))
         return None
 

@@ -162,6 +162,7 @@ def test_link_that_a_fault_does_not_affect_fails_the_audit():
             "violation",
             "only after a long wait. Leader n1 had to wait for a majority to store entry 31: a throttled link",
         ),
+        (85_236, False, "suspicion", "n1 was paused (fault #3)"),
         (84_027, False, "uncommitted", "n3's disk failed (fault #2)"),
         (84_044, False, "step-down", "n2 had been elected during that fault, because n3 "),
     ],
