@@ -101,7 +101,7 @@ def _verdicts() -> Iterator[str]:
         ("`check`", _code(verdict.history_word for verdict in Verdict if verdict is not Verdict.ERROR)),
         ("Incidents", _code(get_args(outcome.Verdict))),
     )
-    yield from _table(("Report", "Values, in the order of the verdicts above"), rows)
+    yield from _table(("Report", "Values"), rows)
 
 
 def _incidents() -> Iterator[str]:
