@@ -59,17 +59,17 @@ def find_tcp_socket(
 
     `lookup`, from `open_lookup`, selects another network than this process's.
     """
-    found = _query_socket(local, remote, lookup)
+    found = query_tcp_socket(local, remote, lookup)
     return found if found is not None and found.inode else None
 
 
-def is_orphaned(local: TcpAddress, remote: TcpAddress) -> bool:
-    """Return whether the socket's process has closed it, but the kernel still keeps it. May raise `OSError`."""
-    found = _query_socket(local, remote)
-    return found is not None and not found.inode
+def query_tcp_socket(
+    local: TcpAddress, remote: TcpAddress, lookup: socket.socket | None = None
+) -> SocketIdentity | None:
+    """Like `find_tcp_socket`, but also find a socket that its process has closed, while the kernel still keeps it.
 
-
-def _query_socket(local: TcpAddress, remote: TcpAddress, lookup: socket.socket | None = None) -> SocketIdentity | None:
+    Its inode is 0. So is its UID, at once on older kernels, and otherwise when its FIN has been acknowledged.
+    """
     addresses = struct.pack("!HH16s16s", local[1], remote[1], socket.inet_aton(local[0]), socket.inet_aton(remote[0]))
     header = (struct.calcsize(_DIAG_REQUEST), _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST)
     query = (socket.AF_INET, socket.IPPROTO_TCP, _ALL_TCP_STATES, addresses, _NO_COOKIE)

@@ -18,7 +18,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.user_systems.proxy.front_end import HOST, Refusal
 from cluster.user_systems.proxy.links import Link, LinkTable
-from cluster.user_systems.proxy.owners import NonNodeOwner
+from cluster.user_systems.proxy.owners import NonNodeOwner, is_identified
 from cluster.user_systems.proxy.routes import Entrance, Network, Route
 
 FLOWS_MAX: Final = 512  # a new sender replaces the one that has been silent for longest
@@ -58,6 +58,7 @@ class DatagramProxy:
     Args:
         select_links: Returns the table of the links that an entrance uses.
         find_sender: Identifies the owner of a UDP port on the host.
+        find_refusal: Returns why that owner may not use a route, or None.
         start: Runs a task that ends when the proxy closes.
 
     Attributes:
@@ -68,6 +69,7 @@ class DatagramProxy:
         self,
         select_links: Callable[[Entrance], LinkTable],
         find_sender: Callable[[int], Awaitable[NodeId | NonNodeOwner]],
+        find_refusal: Callable[[NodeId | NonNodeOwner, Route], Refusal | None],
         start: Callable[[Coroutine[None, None, None]], object],
         on_refused: Callable[[Refusal], None],
         rng: Rng,
@@ -76,6 +78,7 @@ class DatagramProxy:
         self.used_ports: set[int] = set()
         self._select_links = select_links
         self._find_sender = find_sender
+        self._find_refusal = find_refusal
         self._start = start
         self._on_refused = on_refused
         self._rng = rng
@@ -167,11 +170,13 @@ class DatagramProxy:
 
     async def _identify(self, flow: _Flow) -> None:
         owner = await self._find_sender(flow.source[1])
-        if owner is NonNodeOwner.OTHER_USER:
-            self._on_refused(Refusal.OTHER_USER)
+        if refusal := self._find_refusal(owner, flow.entrance.route):
+            self._on_refused(refusal)
             flow.waiting = None
+            if not is_identified(owner) and self._flows.get((flow.entrance, flow.source)) is flow:
+                self._remove(flow)  # the port is free, and its next owner may be allowed
             return
-        flow.is_identified = owner is not NonNodeOwner.CLOSED
+        flow.is_identified = is_identified(owner)
         self._admit(flow, CLIENT if isinstance(owner, NonNodeOwner) else owner)
 
     def _admit(self, flow: _Flow, caller: NodeId) -> None:

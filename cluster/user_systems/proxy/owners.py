@@ -19,7 +19,7 @@ from cluster.runtime.platform.socket_owners import (
     access_descriptors,
     find_tcp_socket,
     has_socket_inode,
-    is_orphaned,
+    query_tcp_socket,
     supports_socket_lookup,
 )
 from cluster.runtime.process_tree import find_trees
@@ -33,10 +33,17 @@ class NonNodeOwner(Enum):
 
     CLIENT = auto()  # another process of this user
     OTHER_USER = auto()
-    # The process has closed its socket, so it can read no response. The kernel does not keep the process or the user.
-    CLOSED = auto()
-    # A system that cannot look up sockets by address, such as macOS, reports this for `OTHER_USER` and `CLOSED` too.
+    # In these three cases the process has closed its socket, so it can read no response, and it may have been a node.
+    CLOSED = auto()  # by this user, or by the user of a node
+    CLOSED_BY_OTHER_USER = auto()
+    CLOSED_BY_UNKNOWN_USER = auto()
+    # A system that cannot look up TCP sockets by address, such as macOS, reports this for all but `CLIENT`.
     UNKNOWN = auto()
+
+
+def is_identified(owner: NodeId | NonNodeOwner) -> bool:
+    """Return whether it is known which node the owner is, or that it is none."""
+    return not isinstance(owner, NonNodeOwner) or owner in (NonNodeOwner.CLIENT, NonNodeOwner.OTHER_USER)
 
 
 def find_owner(
@@ -55,13 +62,13 @@ def find_owner(
 def find_udp_owner(port: int, node_by_pgid: Mapping[int, NodeId]) -> NodeId | NonNodeOwner:
     """Return the owner of the UDP socket that has sent a datagram from `port`. The result is never `UNKNOWN`."""
     if _is_udp_port_free(port):
-        return NonNodeOwner.CLOSED
+        return NonNodeOwner.CLOSED_BY_UNKNOWN_USER
     for pid, node in _list_node_processes(node_by_pgid):
         if has_connection(pid, port, kind="udp"):
             return node
     if _find_own_process(port, kind="udp"):
         return NonNodeOwner.CLIENT
-    return NonNodeOwner.CLOSED if _is_udp_port_free(port) else NonNodeOwner.OTHER_USER
+    return NonNodeOwner.CLOSED_BY_UNKNOWN_USER if _is_udp_port_free(port) else NonNodeOwner.OTHER_USER
 
 
 def _is_udp_port_free(port: int) -> bool:
@@ -90,15 +97,21 @@ def has_connection(pid: int, source_port: int, destination_port: int | None = No
 def _find_owner_by_inode(
     source: TcpAddress, destination: TcpAddress, node_by_pgid: Mapping[int, NodeId]
 ) -> NodeId | NonNodeOwner:
-    found = find_tcp_socket(source, destination)
-    if found is not None:
+    found = query_tcp_socket(source, destination)
+    if found is None:
+        return NonNodeOwner.UNKNOWN
+    if found.inode:
         for pid, node in _list_node_processes(node_by_pgid):
             if has_socket_inode(pid, found.inode):
                 return node
         # A node that closed the socket during the search must not pass as a client, and escape its partitions.
         if find_tcp_socket(source, destination) == found:
             return NonNodeOwner.CLIENT if found.uid == os.geteuid() else NonNodeOwner.OTHER_USER
-    return NonNodeOwner.CLOSED if is_orphaned(source, destination) else NonNodeOwner.UNKNOWN
+    elif found.uid == 0:  # either root, or a user that the kernel has forgotten
+        return NonNodeOwner.CLOSED_BY_UNKNOWN_USER
+    if found.uid == os.geteuid() or any(_read_user(pid) == found.uid for pid, _ in _list_node_processes(node_by_pgid)):
+        return NonNodeOwner.CLOSED
+    return NonNodeOwner.CLOSED_BY_OTHER_USER
 
 
 def _find_owner_by_port(
@@ -113,16 +126,16 @@ def _find_owner_by_port(
 def _find_own_process(source_port: int, destination_port: int | None = None, *, kind: _Protocol = "tcp") -> bool:
     # Listing the sockets of the whole system needs root on macOS. A client is most likely a recent process.
     return any(
-        _is_same_user(pid) and has_connection(pid, source_port, destination_port, kind=kind)
+        _read_user(pid) == os.geteuid() and has_connection(pid, source_port, destination_port, kind=kind)
         for pid in reversed(psutil.pids())
     )
 
 
-def _is_same_user(pid: int) -> bool:
+def _read_user(pid: int) -> int | None:
     try:
-        return psutil.Process(pid).uids().effective == os.geteuid()
+        return psutil.Process(pid).uids().effective
     except psutil.Error:
-        return False
+        return None
 
 
 def _list_node_processes(node_by_pgid: Mapping[int, NodeId]) -> Iterator[tuple[int, NodeId]]:

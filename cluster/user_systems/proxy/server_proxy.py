@@ -7,7 +7,9 @@ The kernel knows the caller as the owner of the connecting socket. A caller that
 user is a *client*. Connections from other users are refused by default.
 
 A caller that closes its socket before the lookup has no owner. It counts as a client, but its data also waits for the
-partitions of every server that it could be.
+partitions of every server that it could be. The kernel may have forgotten its user too. It is then relayed only to a
+server that faultline has started, whose own port is open to every user anyway. An attached server may trust faultline's
+user or host more than others.
 
 If the servers have private networks, no lookup is needed for them: each has its own entrances (see `routes`).
 
@@ -32,7 +34,7 @@ from cluster.user_systems.proxy.datagrams import DatagramProxy
 from cluster.user_systems.proxy.front_end import HOST, FrontEnd, Refusal
 from cluster.user_systems.proxy.links import Link, LinkCounters, LinkTable
 from cluster.user_systems.proxy.listener import Listener
-from cluster.user_systems.proxy.owners import NonNodeOwner, find_owner, find_udp_owner
+from cluster.user_systems.proxy.owners import NonNodeOwner, find_owner, find_udp_owner, is_identified
 from cluster.user_systems.proxy.request_tap import DecodedConnection, RequestTap
 from cluster.user_systems.proxy.routes import Entrance, Network, Route, list_entrances
 from cluster.user_systems.proxy.server_connection import ServerConnection
@@ -77,7 +79,13 @@ class ServerProxy:
         self._direct_links = LinkTable(seed=0)  # these have no faults, and their counters are not reported
         self._networks = {network.owner: network for network in (Network(), *private_networks)}
         self.datagrams = DatagramProxy(
-            self._select_links, self._find_sender, self._front_end.start, self._count_refusal, rng, now_us
+            self._select_links,
+            self._find_sender,
+            self._find_refusal,
+            self._front_end.start,
+            self._count_refusal,
+            rng,
+            now_us,
         )
         self._groups: dict[int, NodeId] = {}  # replaced on every change, because lookup threads read it
         self._listeners: dict[str, Listener] = {}  # by endpoint
@@ -232,13 +240,10 @@ class ServerProxy:
             set_dropping(accepted, False)  # a connection inherits the option if a blackhole began during its handshake
         self.open_ready_ports()  # a server that joins a cluster expects its peers to connect back at once
         owner = await self._find_owner(source, entrance)
-        is_identified = owner not in (NonNodeOwner.CLOSED, NonNodeOwner.UNKNOWN)
-        if not is_identified and _has_ended_without_data(accepted):  # a check that the port is open
+        if not is_identified(owner) and _has_ended_without_data(accepted):  # a check that the port is open
             return None
-        if owner is NonNodeOwner.UNKNOWN and not self._allow_other_users:
-            return Refusal.UNKNOWN_OWNER
-        if owner is NonNodeOwner.OTHER_USER and not self._allow_other_users:
-            return Refusal.OTHER_USER
+        if refusal := self._find_refusal(owner, entrance.route):
+            return refusal
         table = self._select_links(entrance)
         links = table.get_both(CLIENT if isinstance(owner, NonNodeOwner) else owner, entrance.route.endpoint)
         self._limit_held_retries(links[0])
@@ -255,8 +260,20 @@ class ServerProxy:
             self._now_us,
             self._dial,
             self._front_end.connections.remove,
-            is_identified=is_identified or bool(entrance.target_network.owner),
+            is_identified=is_identified(owner) or bool(entrance.target_network.owner),
         )
+
+    def _find_refusal(self, owner: NodeId | NonNodeOwner, route: Route) -> Refusal | None:
+        if self._allow_other_users:
+            return None
+        match owner:
+            case NonNodeOwner.OTHER_USER | NonNodeOwner.CLOSED_BY_OTHER_USER:
+                return Refusal.OTHER_USER
+            case NonNodeOwner.CLOSED_BY_UNKNOWN_USER if route.is_attached:
+                return Refusal.UNKNOWN_USER
+            case NonNodeOwner.UNKNOWN:
+                return Refusal.UNKNOWN_OWNER
+        return None
 
     def _limit_held_retries(self, link: Link) -> None:
         """At half of a connection limit, drop the oldest abandoned connection that holds no data of a client.
@@ -299,8 +316,7 @@ class ServerProxy:
                 return owner
 
     async def _find_sender(self, port: int) -> NodeId | NonNodeOwner:
-        owner = await asyncio.to_thread(find_udp_owner, port, self._groups)
-        return NonNodeOwner.CLIENT if owner is NonNodeOwner.OTHER_USER and self._allow_other_users else owner
+        return await asyncio.to_thread(find_udp_owner, port, self._groups)
 
     async def _identify_again(self, connection: ServerConnection) -> None:
         """Check again whether a caller that was classified as a client is really a server that has just started."""

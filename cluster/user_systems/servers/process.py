@@ -44,10 +44,11 @@ from cluster.user_systems.servers.disks import ServerDisk
 from cluster.user_systems.servers.monitor import list_listeners
 from cluster.user_systems.targets import kind_of
 
+_USERS_ADVICE = "to allow it, pass --allow-other-users, or set allow_other_users in the server file or in Lab()"
 _REFUSAL_TEXTS = {
-    Refusal.OTHER_USER: (
-        "the proxy refused a connection from another user's process; to allow it, "
-        "pass --allow-other-users, or set allow_other_users in the server file or in Lab()"
+    Refusal.OTHER_USER: f"the proxy refused a connection from another user's process; {_USERS_ADVICE}",
+    Refusal.UNKNOWN_USER: (
+        f"the proxy dropped data whose sender closed its socket before its user was identified; {_USERS_ADVICE}"
     ),
     Refusal.UNKNOWN_OWNER: "the proxy dropped a connection whose owner it could not identify",
     Refusal.UNKNOWN_SENDER: (

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from cluster.runtime.platform.socket_owners import supports_socket_lookup
+from cluster.runtime.platform.socket_owners import SocketIdentity, supports_socket_lookup
 from cluster.user_systems.proxy import owners
 from cluster.user_systems.proxy.owners import NonNodeOwner, find_owner
 from tests.cluster.user_systems.proxy.network import process_group_holding
@@ -70,6 +70,24 @@ def test_socket_closed_during_the_search_is_not_taken_for_a_client(
     with socket.create_connection(destination) as caller:
         monkeypatch.setattr(owners, "has_socket_inode", lambda _pid, _inode: caller.close())
         assert find_owner(caller.getsockname(), destination, {os.getpid(): "n1"}) is NonNodeOwner.CLOSED
+
+
+@pytest.mark.parametrize(
+    ("uid", "owner"),
+    [
+        (1_000, NonNodeOwner.CLOSED),
+        (1_001, NonNodeOwner.CLOSED),
+        (1_002, NonNodeOwner.CLOSED_BY_OTHER_USER),
+        (0, NonNodeOwner.CLOSED_BY_UNKNOWN_USER),
+    ],
+    ids=["own", "server", "other", "forgotten"],
+)
+def test_closed_socket_is_judged_by_the_user_that_the_kernel_has_kept(monkeypatch, uid, owner) -> None:
+    monkeypatch.setattr(os, "geteuid", lambda: 1_000)
+    monkeypatch.setattr(owners, "_read_user", lambda _pid: 1_001)
+    monkeypatch.setattr(owners, "supports_socket_lookup", lambda: True)
+    monkeypatch.setattr(owners, "query_tcp_socket", lambda *_: SocketIdentity(uid, inode=0))
+    assert find_owner(("127.0.0.1", 1), ("127.0.0.1", 2), {os.getpid(): "n1"}) is owner
 
 
 _FIND_OTHER_USERS_SOCKET = """

@@ -320,6 +320,27 @@ async def test_other_user_that_half_closes_is_refused(monkeypatch: pytest.Monkey
         assert network.proxy.counters() == ()
 
 
+async def test_other_user_that_closes_before_the_lookup_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "geteuid", lambda: os.getuid() + 12_345)
+    async with running_network() as network:
+        await network.send_and_close(b"FLUSHALL")
+        assert (network.proxy.refusals.total(), network.proxy.counters()) == (1, ())
+
+
+@pytest.mark.parametrize("is_attached", [False, True])
+async def test_caller_of_an_unknown_user_reaches_only_a_started_server(monkeypatch, is_attached: bool) -> None:
+    for name in ("find_owner", "find_udp_owner"):
+        monkeypatch.setattr(server_proxy, name, lambda *_: owners.NonNodeOwner.CLOSED_BY_UNKNOWN_USER)
+    async with running_network(is_attached=is_attached) as network:
+        network.proxy.set_process_group("n2", os.getpid())
+        network.proxy.open_ready_ports()
+        await network.send_and_close(b"tcp")
+        with socket.socket(type=socket.SOCK_DGRAM) as sender:
+            sender.sendto(b"udp", ("127.0.0.1", network.port))
+        await until(lambda: network.proxy.refusals.total() + network.counters(CLIENT, "n2").reads == 2)
+        assert network.proxy.refusals == ({Refusal.UNKNOWN_USER: 2} if is_attached else {})
+
+
 async def test_allowed_other_user_is_a_client(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: os.getuid() + 12_345)
     async with running_network(allow_other_users=True) as network:
@@ -339,7 +360,7 @@ async def test_allowed_other_user_is_a_client(monkeypatch: pytest.MonkeyPatch) -
     ],
 )
 async def test_data_of_a_caller_that_closed_before_the_lookup_waits_for_the_fault(fault: str, is_dialed: bool) -> None:
-    async with running_network(allow_other_users=not owners.supports_socket_lookup()) as network:
+    async with running_network(allow_other_users=True) as network:
         network.inject(fault)
         await network.send_and_close(b"hello")
         await until(lambda: network.counters(CLIENT, "n2").sent_bytes == 5)
