@@ -82,8 +82,20 @@ def save_new_output(paths: Iterator[Path], data: bytes) -> Path:
         if os.path.lexists(path):
             continue
         with suppress(FileExistsError):  # another process has just taken the name
-            write_new_file(path, data, PRIVATE_MODE)
+            write_new_file(path, seal_output(data), PRIVATE_MODE)
             return path
+
+
+@contextmanager
+def open_growing_output(path: Path, head: bytes) -> Iterator[BinaryIO]:
+    """Start a file that `save_output` has chosen again with `head`, and seal it however the block ends."""
+    try:
+        with path.open("wb", buffering=0) as file:  # a killed run keeps what it has written
+            file.write(head)
+            yield file
+    finally:
+        if not _is_stream(path):
+            write_atomically(path, seal_output(path.read_bytes()))
 
 
 def list_numbered_paths(path: Path) -> Iterator[Path]:

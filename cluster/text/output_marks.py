@@ -3,8 +3,8 @@
 A file without the mark of its kind is *foreign*. A mark is anchored at the start, so a document that quotes one is
 foreign too. A suffix or the word "faultline" proves nothing.
 
-People edit pages and diagrams, so these also end with a *seal*: a comment with a checksum of everything before it. A
-file whose seal is broken or missing is foreign.
+People edit pages, diagrams, repros and logs, so these also end with a *seal*: a comment or a field with a checksum of
+everything before it. A file whose seal is broken or missing is foreign.
 """
 
 import hashlib
@@ -35,6 +35,8 @@ class OutputKind(Enum):
 
 
 _PAGE = _HTML_HEAD + rb'<meta name="generator" content="faultline">'
+_REPRO = rb'\{\s*"format":\s*"faultline repro \d+"'
+_LOG = re.escape(LOG_HEADER)
 _SVG = (
     rb'<svg xmlns="[^"]+" width="\d+" height="\d+" viewBox="[\d ]+" font-family="monospace" font-size="14">\n'
     rb'<rect width="100%" height="100%" fill="#\w{6}"/>\n<g>'
@@ -64,12 +66,15 @@ class _Seal(NamedTuple):
 
 
 _XML_SEAL: Final = _Seal(b"<!-- " + _SEAL_LABEL + b" ", b" -->\n")
+_LINE_SEAL: Final = _Seal(b"# " + _SEAL_LABEL + b" ", b"\n")
 _SEALS: Final = {
     _PAGE: _XML_SEAL,
     _SVG: _XML_SEAL,
     _MERMAID: _Seal(b"    %% " + _SEAL_LABEL + b" ", b"\n"),
     _CHROME: _Seal(b', "' + _SEAL_LABEL + b'": "', b'"', closing=b"}"),
-    _SHIVIZ: _Seal(b"# " + _SEAL_LABEL + b" ", b"\n"),
+    _SHIVIZ: _LINE_SEAL,
+    _LOG: _LINE_SEAL,
+    _REPRO: _Seal(b',\n  "' + _SEAL_LABEL + b'": "', b'"', closing=b"\n}\n"),
 }
 _MARKS: Final = {
     OutputKind.PAGE: (
@@ -78,9 +83,9 @@ _MARKS: Final = {
         _HTML_HEAD + rb"(?:<meta .*\n){2}<title>.*\n<style>\nbody \{ max-width: 1100px; .* color: #1f2328; \}",
         _HTML_HEAD + rb"(?:<meta .*\n\s*){2}<title>.*\n\s*<style>/\* screen\.js sets the two colours",
     ),
-    OutputKind.REPRO: (rb'\{\s*"format":\s*"faultline repro \d+"',),
+    OutputKind.REPRO: (_REPRO,),
     OutputKind.RECORDING: (re.escape(RECORDING_MAGIC),),
-    OutputKind.LOG: (re.escape(LOG_HEADER),),
+    OutputKind.LOG: (_LOG,),
     OutputKind.DIAGRAM: (_SVG, _MERMAID, _CHROME, _SHIVIZ),
     OutputKind.DRILL_RESULT: (rb'\{\s*"format":\s*\d+,\s*"at_s":\s*[\d.]+,\s*"blind":',),
     OutputKind.EFFECTS: (rb'\{\s*"format":\s*\d+,\s*"slug":\s*"[^"]*",\s*"seed":\s*\d+,\s*"untouched":',),
@@ -105,6 +110,7 @@ def seal_output(content: bytes) -> bytes:
     seal = _find_seal(content)
     if seal is None:
         return content
+    assert content.endswith(seal.closing), "the seal would make the document invalid"
     body = content.removesuffix(seal.closing)
     return body + seal.format(body)
 

@@ -16,7 +16,7 @@ import click
 import pytest
 
 from cluster.debugger.debug_commands import EXPORT_FORMATS
-from cluster.text.output_marks import LOG_HEADER
+from cluster.text.output_marks import LOG_HEADER, seal_output
 from scenarios.verdict.retention import KEPT_MAX
 from tests.e2e.cli_process import ROOT
 from tests.programs import needs
@@ -233,7 +233,8 @@ def test_copy_of_the_logs_beside_a_recording_keeps_a_foreign_file(capsys):
     foreign = plant("run.flt.logs/db.log")
     for _ in range(2):
         _copy_logs([log], foreign.parent)
-    assert read_files(foreign.parent) == {foreign: FOREIGN, foreign.with_name("db.2.log"): LOG_HEADER + b"started\n"}
+    copy = seal_output(LOG_HEADER + b"started\n")
+    assert read_files(foreign.parent) == {foreign: FOREIGN, foreign.with_name("db.2.log"): copy}
     assert "writing run.flt.logs/db.2.log" in capsys.readouterr().err
 
 

@@ -1,9 +1,11 @@
 """Marks the logs in a lab's `log_dir` as faultline's, before its processes append to them."""
 
+import os
 from pathlib import Path
 
 from cluster.telemetry.specs import LabSpec
-from cluster.text.output_files import check_output, write_output
+from cluster.text.input_files import starts_with
+from cluster.text.output_files import check_output, write_atomically
 from cluster.text.output_marks import LOG_HEADER, OutputKind
 from cluster.user_systems.live.launcher import ROUTER
 from cluster.user_systems.programs.target import action_process_name
@@ -15,11 +17,17 @@ def claim_logs(spec: LabSpec, directory: Path) -> None:
     directory.mkdir(parents=True, exist_ok=True)
     logs = [directory / f"{name}.log" for name in _list_process_names(spec)]
     for log in logs:
-        check_output("log_dir", str(log), OutputKind.LOG)
-        check_output("log_dir", f"{log}.1", OutputKind.LOG)  # a rotation replaces it
+        _check_log(log)
+        _check_log(Path(f"{log}.1"))  # a rotation replaces it
     for log in logs:
         if not _has_content(log):
-            write_output(log, LOG_HEADER)
+            write_atomically(log, LOG_HEADER)  # without a seal, so that no other command replaces it
+
+
+def _check_log(path: Path) -> None:
+    can_append = path.is_file() and os.access(path, os.W_OK) and starts_with(path, LOG_HEADER)
+    if not can_append:
+        check_output("log_dir", str(path), OutputKind.LOG)
 
 
 def _has_content(path: Path) -> bool:

@@ -1,6 +1,7 @@
 """A command never replaces or deletes the repro of another failure."""
 
 import json
+import re
 
 import pytest
 
@@ -10,11 +11,13 @@ from cluster.sim.repros.failure_files import FailureFiles
 def encode(faults, check="acked", command="node.py", time_us=0):
     setup = {"faults": faults, "duration_us": time_us, "options": {"baseline": {"trial_us": time_us}}}
     document = {"program": {"command": command}, "finding": {"check": check}, "setup": setup}
-    return json.dumps({"format": "faultline repro 9", **document}).encode()
+    return json.dumps({"format": "faultline repro 9", **document}, indent=2).encode() + b"\n"
 
 
 def read_files(folder):
-    return {path.name: path.read_bytes() for path in folder.iterdir()}
+    return {
+        path.name: re.sub(rb',\n  "faultline checksum": "\w+"', b"", path.read_bytes()) for path in folder.iterdir()
+    }
 
 
 def sweep(folder, first, shrunk):
@@ -50,3 +53,11 @@ def test_merging_keeps_a_file_that_two_failures_share(tmp_path):
 def test_repro_avoids_the_name_of_a_foreign_page(tmp_path):
     (tmp_path / "a.html").write_text("mine")
     assert sweep(tmp_path, encode([1, 2]), encode([1])) == "a.2.json"
+
+
+def test_repro_with_a_note_is_not_replaced_by_the_same_failure(tmp_path):
+    path = FailureFiles().save(tmp_path / "a.json", encode([1]))
+    edited = path.read_text().replace('"program"', '"note": "mine",\n  "program"')
+    path.write_text(edited)
+    assert FailureFiles().save(path, encode([1])).name == "a.2.json"
+    assert path.read_text() == edited

@@ -1,21 +1,33 @@
 """The writer replaces only its own kind of output, atomically and privately."""
 
+import json
 import os
 import signal
 import stat
 import subprocess
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from cluster.core.errors import UsageError
 from cluster.runtime.platform.files import open_unnamed_file
-from cluster.text.output_files import SHARED_MODE, check_output, save_output, write_new_file, write_output
-from cluster.text.output_marks import LOG_HEADER, OutputKind, identify_output
+from cluster.text.output_files import (
+    SHARED_MODE,
+    check_output,
+    open_growing_output,
+    save_output,
+    write_new_file,
+    write_output,
+)
+from cluster.text.output_marks import LOG_HEADER, OutputKind, identify_output, seal_output
 
 RELEASED = Path(__file__).parents[2] / "released"
 LOG = LOG_HEADER + b"new\n"
+SEALED_LOG = seal_output(LOG)
+PAGE = b'<!doctype html>\n<html lang="en">\n<meta charset="utf-8">\n<meta name="generator" content="faultline">old'
+REPRO = b'{\n  "format": "faultline repro 15",\n  "evidence": "old"\n}\n'
 SHIVIZ_HEADER = rb"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})" + b"\n\n"
 # How the pages of 0.11.0 begin.
 OLD_PAGES = [
@@ -50,7 +62,7 @@ def folder(request, tmp_path, monkeypatch):
     os.umask(umask)
 
 
-@pytest.mark.parametrize("old", [None, b"", LOG_HEADER + b"old\n"])
+@pytest.mark.parametrize("old", [None, b"", seal_output(LOG_HEADER + b"old\n")])
 @pytest.mark.parametrize(("arguments", "mode"), [((), 0o600), ((SHARED_MODE,), 0o644)])
 def test_output_replaces_an_empty_file_or_its_own(folder, old, arguments, mode):
     path = folder / "a.log"
@@ -58,7 +70,7 @@ def test_output_replaces_an_empty_file_or_its_own(folder, old, arguments, mode):
         path.write_bytes(old)
     write_output(path, LOG, *arguments)
     assert list(folder.iterdir()) == [path]
-    assert path.read_bytes() == LOG
+    assert path.read_bytes() == SEALED_LOG
     assert stat.S_IMODE(path.stat().st_mode) == mode
 
 
@@ -76,16 +88,29 @@ def test_output_keeps_a_foreign_file_and_another_kind_behind_a_link(folder, old)
 
 
 @pytest.mark.parametrize(
-    "edit", [lambda data: data + b"<p>mine", lambda data: data.replace(b"old", b"my"), lambda data: data[:-44]]
+    "edit", [lambda data: data + b"<p>mine", lambda data: data.replace(b"old", b"my"), lambda data: data[:-20]]
 )
-def test_edited_page_is_kept(tmp_path, edit):
-    page = b'<!doctype html>\n<html lang="en">\n<meta charset="utf-8">\n<meta name="generator" content="faultline">old'
-    path = tmp_path / "a.html"
-    assert [save_output(path, page), save_output(path, page)] == [path, path]
+@pytest.mark.parametrize("content", [PAGE, REPRO, LOG_HEADER + b"old\n"])
+def test_edited_output_is_kept(tmp_path, edit, content):
+    path = tmp_path / "a.out"
+    assert [save_output(path, content), save_output(path, content)] == [path, path]
     edited = edit(path.read_bytes())
     path.write_bytes(edited)
-    assert save_output(path, page) == tmp_path / "a.2.html"
+    assert save_output(path, content) == tmp_path / "a.2.out"
     assert path.read_bytes() == edited
+
+
+def test_sealed_repro_is_json():
+    assert list(json.loads(seal_output(REPRO))) == ["format", "evidence", "faultline checksum"]
+
+
+def test_interrupted_growing_output_is_sealed(tmp_path):
+    path = save_output(tmp_path / "a.log", LOG_HEADER)
+    with suppress(KeyboardInterrupt), open_growing_output(path, LOG_HEADER) as file:
+        file.write(b"new\n")
+        assert path.read_bytes() == LOG
+        raise KeyboardInterrupt
+    assert path.read_bytes() == SEALED_LOG
 
 
 def test_empty_export_is_replaced(tmp_path):
@@ -105,7 +130,7 @@ def test_pipe_takes_any_output(tmp_path):
     with open(os.open(pipe, os.O_RDWR | os.O_NONBLOCK), "rb", 0) as reader:
         check_output("--log", str(pipe), OutputKind.LOG)
         assert save_output(pipe, LOG) == pipe
-        assert reader.read() == LOG
+        assert reader.read() == SEALED_LOG
 
 
 def test_redirected_standard_output_takes_any_output(capfdbinary):
@@ -113,7 +138,7 @@ def test_redirected_standard_output_takes_any_output(capfdbinary):
     check_output("--log", "/dev/stdout", OutputKind.LOG)
     write_output("/dev/stdout", LOG)
     os.write(1, b"verdict\n")
-    assert capfdbinary.readouterr().out == b"report\n" + LOG + b"verdict\n"
+    assert capfdbinary.readouterr().out == b"report\n" + SEALED_LOG + b"verdict\n"
 
 
 @pytest.mark.exhaustive
@@ -123,7 +148,7 @@ def test_process_killed_in_a_write_leaves_only_the_old_file(tmp_path):
         pytest.skip("this system has no unnamed files")
     os.close(descriptor)
     path = tmp_path / "a.log"
-    path.write_bytes(LOG)
+    path.write_bytes(SEALED_LOG)
     program = f"""
 import resource, signal
 from cluster.text.output_files import write_output
@@ -134,7 +159,7 @@ write_output({str(path)!r}, {LOG!r} * 100)
 """
     done = subprocess.run([sys.executable, "-B", "-c", program], cwd=RELEASED.parents[1], check=False)
     assert done.returncode == -signal.SIGXFSZ
-    assert [each.read_bytes() for each in tmp_path.iterdir()] == [LOG]
+    assert [each.read_bytes() for each in tmp_path.iterdir()] == [SEALED_LOG]
 
 
 @pytest.mark.parametrize(

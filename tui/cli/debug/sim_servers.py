@@ -14,6 +14,8 @@ from cluster.server_file.model import ServerFile
 from cluster.telemetry.event_types.traffic import StderrLine, StderrLogged
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
+from cluster.text.output_files import open_growing_output
+from cluster.text.output_marks import LOG_HEADER
 from cluster.user_systems.sim.run.launcher import Launcher
 from cluster.user_systems.sim.run.outcome import ProgramOutcome, RunListener
 from cluster.user_systems.sim.servers.files import load_simulated_servers
@@ -76,7 +78,7 @@ def run_with_logs(
         with ExitStack() as stack:
             for each in (*file.servers, *file.setups):
                 path = save_log(Path(log_dir, f"{each.name}.log"), b"")
-                logs[each.node] = stack.enter_context(path.open("ab", 0))  # an interrupted run keeps its lines
+                logs[each.node] = stack.enter_context(open_growing_output(path, LOG_HEADER))
             launcher = launcher._replace(log_setup_step=write_line)
             return run_with_progress(launcher, setup, write, f"saving the logs of seed {setup.seed}")
     except OSError as error:

@@ -141,9 +141,11 @@ def save_run(spec: LabSpec, steps: Steps, code: int, reason: str = "", results: 
 
 def save_log(path: Path, text: bytes) -> Path:
     """Save a log whose name no report has, and return its path. Print the path if the usual one is taken."""
-    saved = save_output(path, LOG_HEADER + text)
+    content = (LOG_HEADER + text).removesuffix(b"\n") + b"\n"  # the seal needs a line of its own
+    saved = save_output(path, content)
     if saved != path:
-        print_error(f"{quote_path(str(path))} is not faultline's log; writing {quote_path(str(saved))} instead", GOOD)
+        reason = f"{quote_path(str(path))} is not faultline's log, or has been edited"
+        print_error(f"{reason}; writing {quote_path(str(saved))} instead", GOOD)
     return saved
 
 
