@@ -52,17 +52,21 @@ def explain_missing_acks(trace: RunTrace, appended: Turn, index: int, step: int,
         if voter == leader or voter not in acknowledged:
             waits[voter] = conditions.build_wait(hindrances)
     count = len(voters) - majority(len(voters)) + 1
-    blockers = find_blockers([*waits.values()], count, _COMMIT_US).causes
     distance = Cause()
     zones = trace.places_at(appended.step).zones
     trips_us = {voter: 2 * zones.one_way_us(leader, voter) for voter in waits}
     distant = [
         voter for voter, trip_us in trips_us.items() if trip_us and at_us - appended.at_us < trip_us + _COMMIT_US
     ]
-    if distant and not blockers:
+    blockers = find_blockers([*waits.values()], count, _COMMIT_US).causes
+    if distant:
+        # A distant voter could not have answered yet, so a fault that hinders only such voters is no cause.
         near = [wait for voter, wait in waits.items() if voter not in distant]
-        blockers = find_blockers(near, count - len(distant), _COMMIT_US).causes
-        if blockers or len(distant) >= count:
+        near_blockers = find_blockers(near, count - len(distant), _COMMIT_US).causes
+        is_enough = bool(near_blockers) or len(distant) >= count
+        is_simpler = {each.origin for each in near_blockers} < {each.origin for each in blockers}
+        if is_enough and (is_simpler or not blockers):
+            blockers = near_blockers
             nearest = min(distant, key=trips_us.__getitem__)
             trip = format_duration(trips_us[nearest])
             distance = Cause(f"the round trip to {nearest} in {zones.zone_of(nearest)} takes {trip}")
