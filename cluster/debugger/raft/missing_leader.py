@@ -77,9 +77,9 @@ def explain_missing_leader(trace: RunTrace, term: LeaderTerm | None, outage: Out
     # A leader keeps its role while only the disks of its followers hang.
     counts_disks = outage.lacks is Lack.WRITES or bool(term and find_own_disk_faults(trace, term, step, at_us))
     # What has left no majority for a whole timeout would have deposed any leader, however the last one was lost.
-    if blockers := find_lost_majority(
-        trace, voters, at_us - find_usual_timeout_us(trace), step, at_us, counts_disks=counts_disks
-    ):
+    # Disks alone stop its writes, but do not depose it.
+    since_us = at_us - find_usual_timeout_us(trace)
+    if blockers := find_lost_majority(trace, voters, since_us, step, at_us, counts_disks=outage.lacks is Lack.WRITES):
         return describe_no_majority(trace, voters, blockers).within(" because ")
     blockers = find_lost_majority(trace, voters, at_us, step, at_us, counts_disks=counts_disks)
     if not blockers:
