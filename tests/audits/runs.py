@@ -163,18 +163,21 @@ class GeneratedRun:
         lines = tuple(line for line in setup.script if line.split()[2] in ("set", "rtt"))
         return (*lines, " ".join(setup.zones.names)) if setup.zones else lines
 
-    def rerun(self, kept, *, seed=0, from_step=0, by_role=False):
+    def rerun(self, kept, *, seed=0, from_step=0, by_role=False, new_leader=""):
         """Return the raw records of the run with only the faults whose numbers are in `kept`.
 
         A `seed` other than 0 gives the run other random numbers from step `from_step` on. The faults strike the same
-        nodes as in this run or, if `by_role`, the nodes that have the same roles then.
+        nodes as in this run or, if `by_role`, the nodes that have the same roles then. At `from_step`, the leadership
+        is transferred to `new_leader`.
         """
-        key = (frozenset(kept), seed, from_step if seed else 0, by_role)
+        key = (frozenset(kept), seed, from_step if seed or new_leader else 0, by_role, new_leader)
         if key not in self._reruns:
             setup = self.branch.setup
             overrides = [f"before 1 drop fault {number}" for number in self.faults if number not in kept]
             if seed:
                 overrides.append(f"before {from_step} reseed {seed}")
+            if new_leader:
+                overrides.append(f"before {from_step} after 1ms transfer {new_leader}")  # skipped if it is rejected
             script = setup.script if by_role else self._list_lines_with_node_names()
             self._reruns[key] = _record(replace(setup, script=script, overrides=tuple(overrides)), self.end_us)
         return self._reruns[key]

@@ -5,6 +5,7 @@
 
 An answer must name each needed fault, and no innocent one. If the event never happens without faults, it must name at
 least one. A fault that only made another node the leader is not needed, so each experiment is repeated by role.
+Zones and settings do not follow the roles. With those, it is also repeated with a transfer to that leader instead.
 """
 
 from tests.audits.why.events import SAME_TIME_US, find_recurrences, list_events
@@ -40,10 +41,29 @@ class Experiments:
         return errors
 
     def _is_needed(self, number):
-        if self._ever_recurs(self._faults - {number}, since=number):
+        if self._ever_recurs(self._faults - {number}, since=number) or self._only_moved_leader(number):
             return False
         recurrences = sum(bool(self._find(self._faults, seed, since=number)) for seed in SEEDS)
         return 2 * recurrences > len(SEEDS)
+
+    def _only_moved_leader(self, number):
+        """Return whether the event recurs if a transfer replaces a fault that caused an election before the next."""
+        run = self._run
+        if not run.settings or number + 1 not in self._faults:
+            return False
+        start, later = run.faults[number], run.faults[number + 1]
+        elections = list_events(run, run.rerun(run.faults), "election")
+        steps = [election.step for election in elections if start.step < election.step < later.step]
+        if not steps:
+            return False
+        winner = run.branch.trace.turns_at(steps[-1])[0].node
+        # The transfer has a step-down and an election of its own, which are no recurrences.
+        previous_us = max(self._previous_us, later.event.at_us)
+        for seed in SEEDS:
+            records = run.rerun(self._faults - {number}, seed=seed, from_step=start.step, new_leader=winner)
+            if find_recurrences(self._event, previous_us, list_events(run, records, self._event.kind)):
+                return True
+        return False
 
     def _is_innocent(self, number):
         if self._faults == {number}:

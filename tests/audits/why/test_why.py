@@ -19,6 +19,7 @@ from tests.audits.why import live
 from tests.audits.why.audit import ask, audit, format_report, judge_run
 from tests.audits.why.clauses import find_false_clauses
 from tests.audits.why.events import KINDS, Event, list_events
+from tests.audits.why.experiments import Experiments
 from tests.audits.why.omissions import find_omissions
 
 pytestmark = pytest.mark.exhaustive
@@ -129,6 +130,14 @@ def test_campaign_that_began_before_an_election_is_not_blamed_on_the_winner():
     assert errors == ["false clause: n2 had started its own election before n1 won"]
 
 
+def test_fault_that_only_moved_the_leader_into_a_zone_is_not_needed():
+    """n3 crashes, n2 is elected, and then a partition cuts off n2's zone."""
+    run = generate_run(89_053, with_places=True)
+    step_down = list_events(run, run.rerun(run.faults), "step-down")[0]
+    experiments = Experiments(run, step_down, step_down.step)
+    assert experiments.find_errors({2}, set()) == []
+
+
 def judge_uncommitted_entry(seed, ask=ask):
     return next(each for each in judge_run(generate_run(seed), ask) if each.event.kind == "uncommitted")
 
@@ -163,6 +172,8 @@ def test_link_that_a_fault_does_not_affect_fails_the_audit():
             "only after a long wait. Leader n1 had to wait for a majority to store entry 31: a throttled link",
         ),
         (85_236, False, "suspicion", "n1 was paused (fault #3)"),
+        (89_025, True, "no leader", "n5's disk hung (fault #3)"),
+        (89_056, True, "uncommitted", "with n3 and n4, and the round trip to n5 in ap takes 150 ms"),
         (84_027, False, "uncommitted", "n3's disk failed (fault #2)"),
         (84_044, False, "step-down", "n2 had been elected during that fault, because n3 "),
     ],
