@@ -6,6 +6,9 @@ claim once it has sent `append_entries` to three peers.
 
 If several nodes have a claim, the one with the highest term is the leader. If the protocol has no terms, the most
 recent claim wins. A node that reports its own role has a claim while that role is "leader", whatever it sends.
+
+A program can run several Raft groups, each with its own leader and terms. If its leader messages name their group, only
+the leaders of one group are compared with each other.
 """
 
 from collections.abc import Callable
@@ -13,7 +16,9 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 import msgspec
+from msgspec.structs import astuple
 
+from cluster.check.states.log import format_value
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.telemetry.events import RoleReported
@@ -25,17 +30,25 @@ from cluster.user_systems.protocol.outbox import Clock, Outbox
 # interval.
 CLAIM_TIMEOUT_US: Final[Micros] = 3 * SECOND
 
+
+def _list_spellings(*names: str) -> list[str]:
+    spellings = set()
+    for name in names:
+        first, *rest = words = name.split("_")
+        camel_case = first + "".join(map(str.title, rest))
+        pascal_case = "".join(map(str.title, words))
+        spellings |= {name, name.upper(), "-".join(words), "".join(words), camel_case, pascal_case}
+        spellings |= {camel_case.replace("Id", "ID"), pascal_case.replace("Id", "ID")}  # as in Go
+    return sorted(spellings)
+
+
 _DEFAULT_LEADER_MESSAGE_TYPES = frozenset(
-    spelling
-    for words in (("append", "entries"), ("append", "entries", "request"), ("append", "entries", "req"))
-    for spelling in (
-        "_".join(words),
-        "-".join(words),
-        "_".join(words).upper(),
-        "".join(words),
-        "".join(map(str.title, words)),
-        words[0] + "".join(map(str.title, words[1:])),
-    )
+    _list_spellings("append_entries", "append_entries_request", "append_entries_req")
+)
+# A bare `range` or `region` is left out, because in a single group it can differ between the senders.
+_GROUP_FIELDS = _list_spellings(
+    *("group", "group_id", "gid", "raft_group", "raft_group_id", "shard", "shard_id", "partition", "partition_id"),
+    *("range_id", "region_id", "tablet", "tablet_id", "cluster_id"),
 )
 _TERM_MAX = 2**62
 _NEVER_US: Micros = 2**62
@@ -56,6 +69,14 @@ class _Claim:
     is_established: bool = False
 
 
+@dataclass(slots=True)
+class _GroupTerm:
+    """The highest term of one of several Raft groups, and the receivers of each node's leader messages in it."""
+
+    term: int
+    receivers: dict[NodeId, set[str]] = field(default_factory=dict)
+
+
 class LeaderTracker:
     """Tracks the claims, and emits a `RoleReported` event when the leader changes.
 
@@ -70,6 +91,7 @@ class LeaderTracker:
         self._clock = clock
         self._outbox = outbox
         names = {"term": term_field or "(no field)", "capitalized": "(no alternative)" if message_type else "Term"}
+        names |= {f"group{index}": name for index, name in enumerate(_GROUP_FIELDS) if name != term_field}
         body = msgspec.defstruct("Body", [(name, Any, None) for name in names], rename=names)
         line = msgspec.defstruct("Line", [("body", body)])
         self._decode: Callable[[bytes], Any] = msgspec.json.Decoder(line).decode
@@ -78,6 +100,7 @@ class LeaderTracker:
         self.leader: NodeId | None = None
         self._term = 0
         self._leader_of_term: NodeId | None = None
+        self._groups: dict[str, _GroupTerm] = {}
 
     @property
     def stale_leaders(self) -> dict[NodeId, int]:
@@ -91,14 +114,16 @@ class LeaderTracker:
             return
         if message.header.in_reply_to is not None:
             return  # a follower's response may have the same type as the request
-        term = self._read_term(message)
+        term, group = self._read_term_and_group(message)
+        if term and group:
+            self._check_group(message, term, group)
         claim = self._claims.get(message.sender)
         if claim is None or claim.term != term:
             claim = self._claims[message.sender] = _Claim(term, 0)
         claim.last_message_us = self._clock.lab_us
         if not claim.is_established:
             claim.receivers.add(message.dest)
-            if 2 * len(claim.receivers) >= self._node_count:
+            if self._is_enough(claim.receivers):
                 claim.is_established = True
                 self._accept_claim(message.sender, term, f"sent {message.type} to {len(claim.receivers)} nodes")
 
@@ -123,22 +148,46 @@ class LeaderTracker:
     def _has_reported_term(self, node: NodeId) -> bool:
         return node in self._reported and self._reported[node][1] > 0
 
-    def _read_term(self, message: Message) -> int:
+    def _read_term_and_group(self, message: Message) -> tuple[int, str]:
+        """Return the message's term or 0, and its group or ""."""
         try:
-            body = self._decode(message.line).body
+            term, capitalized, *group_values = astuple(self._decode(message.line).body)
         except UNDECODABLE:
-            return 0
-        term = body.capitalized if body.term is None else body.term
-        return term if type(term) is int and 0 < term < _TERM_MAX else 0
+            return 0, ""
+        if term is None:
+            term = capitalized
+        if type(term) is not int or not 0 < term < _TERM_MAX:
+            term = 0
+        return term, "/".join(format_value(value) for value in group_values if isinstance(value, int | str))
+
+    def _check_group(self, message: Message, term: int, group: str) -> None:
+        """Report a second node that has reached enough receivers for a claim in the same term of one group."""
+        current = self._groups.get(group)
+        if current is None or current.term < term:
+            current = self._groups[group] = _GroupTerm(term)
+        if term < current.term:
+            return
+        leaders = [node for node, receivers in current.receivers.items() if self._is_enough(receivers)]
+        receivers = current.receivers.setdefault(message.sender, set())
+        receivers.add(message.dest)
+        if leaders and message.sender not in leaders and self._is_enough(receivers):
+            self._report_second_leader(leaders[0], message.sender, f"term {term} of group {group}")
+
+    def _is_enough(self, receivers: set[str]) -> bool:
+        return 2 * len(receivers) >= self._node_count
+
+    def _report_second_leader(self, first: NodeId | None, second: NodeId, term_text: str) -> None:
+        # Of two nodes, a follower that responds without `in_reply_to` would look like a second leader.
+        if self._node_count > 2:
+            text = f"{first} and {second} both acted as leader in {term_text}"
+            self._outbox.report_problem(second, "two-leaders", text, ProblemKind.TWO_LEADERS)
 
     def _accept_claim(self, node: NodeId, term: int, reason: str) -> None:
         if term < self._term:
             return
-        # Of two nodes, a follower that responds without `in_reply_to` would look like a second leader.
         is_second = term and term == self._term and node != self._leader_of_term
-        if is_second and self._node_count > 2 and not self._has_reported_term(node):
-            text = f"{self._leader_of_term} and {node} both acted as leader in term {term}"
-            self._outbox.report_problem(node, "two-leaders", text, ProblemKind.TWO_LEADERS)
+        if is_second and not self._groups and not self._has_reported_term(node):
+            self._report_second_leader(self._leader_of_term, node, f"term {term}")
         self.leader = self._leader_of_term = node
         self._term = term
         self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.LEADER.value, term, node, reason))

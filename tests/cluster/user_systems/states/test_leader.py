@@ -49,6 +49,18 @@ def test_two_leaders_in_one_term_are_a_violation():
     assert [problem.kind for problem in lab.problems] == [ProblemKind.TWO_LEADERS]
 
 
+@pytest.mark.parametrize("field", ["group", "shard_id", "GroupID"])
+def test_only_the_leaders_of_one_group_are_compared(field):
+    lab = Harness()
+    for node, group, term in (("n0", 0, 4), ("n1", 1, 4), ("n2", 2, 9), ("n0", 0, 4), ("n2", 1, 3)):
+        broadcast(lab, node, {"type": "append_entries", "term": term, field: group})
+    assert not lab.problems
+    broadcast(lab, "n2", {"type": "append_entries", "term": 4, field: 0})
+    assert [(problem.kind, problem.text) for problem in lab.problems] == [
+        (ProblemKind.TWO_LEADERS, "n0 and n2 both acted as leader in term 4 of group 0")
+    ]
+
+
 def test_without_terms_the_latest_claimant_leads_until_it_is_silent():
     lab = Harness(leader_type="beat", leader_field="")
     for node in ("n0", "n1", "n0"):
