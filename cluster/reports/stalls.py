@@ -3,7 +3,9 @@
 A *stall* is a scheduling delay of at least `STALL_MIN_US`. A *symptom* is a result that lost time can cause: a missed
 timing bound, or a vacuous or unknown result.
 
-Invariant: a stall changes no verdict, and explains no violation other than of an expectation or of availability.
+If stalls can explain every violation, the verdict is unknown: the system may or may not have kept its bounds otherwise.
+
+Invariant: a stall never makes a run pass, and explains no violation other than of an expectation or of availability.
 """
 
 from collections import deque
@@ -21,7 +23,7 @@ from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.event_types.node_events import STALL_MIN_US
 from cluster.telemetry.event_types.traffic import PHASE_FINISHING, PhaseChanged
 from cluster.telemetry.leader_request import COMMAND_TIMEOUT_US
-from cluster.telemetry.verdict import ExitCode
+from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.telemetry.view import ClusterView
 
 _AVAILABILITY = "availability"
@@ -86,6 +88,15 @@ class StallReport:
                 self._workload_ended_us = self._workload_ended_us or event.at_us
             case e.CheckStatusChanged(state="violated") if event.check_name not in (EXPECTATIONS, _AVAILABILITY):
                 self._has_other_violation = True
+            case e.AckedWritesVerified() if event.lost:
+                self._has_other_violation = True
+
+    def qualify(self, view: ClusterView, verdict: RunVerdict) -> RunVerdict:
+        """Return the verdict, or an unknown one in place of a violation that the stalls can explain."""
+        if verdict.code != ExitCode.VIOLATION or not self._explains_every_violation(view):
+            return verdict
+        doubt = "the host stalled, so repeat the run on a less busy machine"
+        return RunVerdict(Verdict.UNKNOWN, "; ".join(filter(None, (verdict.reason, doubt))))
 
     def summarize(self, view: ClusterView, exit_code: int) -> StallSummary:
         worst_ms = {process: round(delay_us / 1000, 1) for process, delay_us in sorted(self._worst_us.items())}
@@ -104,14 +115,17 @@ class StallReport:
         """Return the longest stall that can explain a symptom, and that symptom."""
         if not self._stalls or exit_code not in (ExitCode.VIOLATION, ExitCode.UNKNOWN):
             return None
-        symptoms = self._list_missed_bounds(view) if exit_code == ExitCode.VIOLATION else self._list_unknowns(view)
+        symptoms = list(self._list_missed_bounds(view))
+        if exit_code == ExitCode.UNKNOWN and not symptoms:
+            symptoms += self._list_unknowns(view)
         pairs = ((stall, each) for each in symptoms if each for stall in self._stalls if each.is_explained_by(stall))
         return max(pairs, key=lambda pair: pair[0].delay_us, default=None)
 
     def _explains_every_violation(self, view: ClusterView) -> bool:
         if self._has_other_violation or any(exit.crashed for exit in view.exits):
             return False
-        return all(each and any(map(each.is_explained_by, self._stalls)) for each in self._list_missed_bounds(view))
+        bounds = list(self._list_missed_bounds(view))
+        return bool(bounds) and all(each and any(map(each.is_explained_by, self._stalls)) for each in bounds)
 
     def _list_missed_bounds(self, view: ClusterView) -> Iterator[_Symptom | None]:
         """Yield each missed timing bound, and None for each missed expectation that is not one."""

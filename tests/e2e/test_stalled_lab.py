@@ -44,7 +44,7 @@ async def test_live_report_names_the_stall_that_explains_a_missed_expectation(ru
         if process.returncode is None:
             process.kill()
             await process.wait()
-    assert process.returncode == 1
+    assert process.returncode == 3
     assert "note: the host stalled for" in output.decode()
     assert "which can explain the missed 'expect writes for 5 seconds'\n" in output.decode()
 
@@ -61,7 +61,7 @@ def test_own_report_names_the_stall_and_strict_ignores_it(runtime):
     arguments = (sys.executable, tiny_node.__file__, "-n", "1", "--rate", "100", "--strict", "--json")
     done = run_own(runtime, operate, *arguments, XDG_STATE_HOME=str(runtime / "state"))
     report = json.loads(done.stdout)
-    assert done.returncode == 1
+    assert done.returncode == 3
     assert report["checks"]["strict"]["state"] == "ok"
     assert report["stall"]["explains_verdict"]
     assert report["scheduling_delays_ms"].keys() == {"router", "supervisor"}

@@ -25,7 +25,7 @@ def build_report(driver: LabDriver) -> Report:
         environment = driver.connection_error or (
             "" if view.clean else f"the lab did not shut down cleanly: {view.closed}"
         )
-        verdict = derive_user_node_verdict(view, (), environment_error=environment)
+        verdict = reporter.stalls.qualify(view, derive_user_node_verdict(view, (), environment_error=environment))
         report: LabReport = UserNodeReport.build(reporter, verdict)
         details = report.document()
     else:

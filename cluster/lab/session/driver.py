@@ -107,7 +107,8 @@ class LabDriver:
             findings.append(Finding(FindingKind.ERROR, failure))
         if reason := reporter.inconclusive_reason:
             findings.append(Finding(FindingKind.UNEXPLAINED, f"the run could not be fully checked: {reason}"))
-        return decide(add_script_findings(findings, reporter.script.results.snapshot()))
+        verdict = decide(add_script_findings(findings, reporter.script.results.snapshot()))
+        return reporter.stalls.qualify(reporter.view, verdict)
 
     def _describe_environment_failure(self) -> str:
         view = self.reporter.view

@@ -10,7 +10,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.event_types.run_results import RunChecked
-from cluster.telemetry.verdict import ExitCode
+from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from tests.cluster.telemetry.sample_events import fault, light, opened, ops
 
 END = 20 * SECOND
@@ -28,6 +28,12 @@ def report(*events, code=ExitCode.VIOLATION, opened_us=0):
     reporter = Reporter()
     reporter.feed([opened(opened_us), *events])
     return msgspec.to_builtins(reporter.stalls.summarize(reporter.view, code))
+
+
+def qualify_violation(*events):
+    reporter = Reporter()
+    reporter.feed([opened(0), *events])
+    return reporter.stalls.qualify(reporter.view, RunVerdict(Verdict.VIOLATION)).kind
 
 
 MISSED = done("expect leader within 2s")
@@ -75,6 +81,7 @@ def test_stall_must_overlap_the_window_and_be_long_enough(events, code, at_s, du
     [
         light("acked", "violated", END),
         light("linearizable", "violated", END),
+        e.AckedWritesVerified(END, 1, 1, ()),
         e.UnexpectedExit(END, "n2", 100, "exit code 1", "", 1, (), crashed=True),
         done("expect no writes for 2s"),
         done("expect leader within 1s", at_us=2 * SECOND),
@@ -85,6 +92,15 @@ def test_stall_does_not_excuse_other_violations(violation):
     both = report(stall(17, 3), violation, MISSED)
     assert not both["stall"]["explains_verdict"]
     assert both["notes"][0].endswith("but not every violation")
+    assert qualify_violation(stall(17, 3), violation) is Verdict.VIOLATION
+    assert qualify_violation(stall(17, 3), violation, MISSED) is Verdict.VIOLATION
+
+
+@pytest.mark.parametrize("events", [[MISSED], UNAVAILABLE])
+def test_missed_bound_that_a_stall_explains_is_unknown(events):
+    assert qualify_violation(*events) is Verdict.VIOLATION
+    assert qualify_violation(stall(17, 3), *events) is Verdict.UNKNOWN
+    assert report(stall(17, 3), *events, code=ExitCode.UNKNOWN) == report(stall(17, 3), *events)
 
 
 def test_injected_pause_is_not_a_stall():

@@ -178,7 +178,8 @@ class OwnRun(LabDriver):
             environment = environment or f"the lab did not shut down cleanly: {view.closed}"
         elif self.phase != PHASE_FINISHED and not self.is_interrupted:
             environment = environment or f"the lab ended early: {view.closed}"
-        return derive_user_node_verdict(view, self.reporter.script.results.snapshot(), environment_error=environment)
+        verdict = derive_user_node_verdict(view, self.reporter.script.results.snapshot(), environment_error=environment)
+        return self.reporter.stalls.qualify(view, verdict)
 
     def _print_logs(self, event: Event) -> None:
         output = self._output
