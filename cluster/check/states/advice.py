@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from cluster.check.states.fields import find_near_misses
+from cluster.check.states.fields import DOCUMENTED_FIELDS, find_near_misses
 from cluster.check.states.step import Step
 from cluster.core.types import NodeId, Role
 from cluster.text.phrases import join_words
@@ -20,6 +20,20 @@ class Doubt(NamedTuple):
 
     def describe(self) -> str:
         return f"{self.problem}; {self.remedy}"
+
+
+# By the code of a warning that a change of state is missing from the checks. The warning itself gives the details.
+DAMAGE: Final = {
+    "state line": Doubt(
+        "is a torn or malformed state line",
+        "print each state line with a single write, so that other output cannot split it",
+    ),
+    "state id": Doubt("is a state line of an unknown node", "add faultline_id to every state line"),
+    **{
+        f"state {name}": Doubt(f"has an invalid {name!r}", "correct that field as the warning says")
+        for name in DOCUMENTED_FIELDS
+    },
+}
 
 
 class ReportAdvice:

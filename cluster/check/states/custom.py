@@ -1,8 +1,9 @@
 """`CustomInvariant`: runs one of the user's own functions over the states of all nodes.
 
 A `KeyError` skips the step, because a node may be down, or a field not reported yet. A key that is no node, and that no
-state ever had at any depth, is *unknown*. It may be a typo, or a field that only a longer run reports, so it causes a
-note. An invariant is *incomplete* if it skipped most steps and had no result in the others. That is an error.
+state ever had at any depth, is *unknown*. It may be a typo, or a field that only a longer run reports, so it makes the
+verdict unknown if the user's file spells it, and is a note otherwise. An invariant is *incomplete* if it skipped most
+steps and had no result in the others. That is an error.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -19,6 +20,7 @@ States = dict[NodeId, dict[str, Any]]
 
 # In real time, one node's report can be older than another's. The states then show a moment that never existed.
 CONFIRM_US: Final[Micros] = 500 * MS
+KEY_REMEDY: Final = "correct the key, or read it with get() if it is optional"
 _SHOWN_CHARS_MAX: Final = 200
 _SKIPS_BEFORE_WARNING: Final = 40  # in real time; the nodes may still be starting
 _KEYS_MAX: Final = 10_000  # the keys of a state can be data, of which a long run has any amount

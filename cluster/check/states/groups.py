@@ -9,7 +9,7 @@ so before its response. Its fields are therefore prompt.
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from cluster.check.states.advice import Doubt, ReportAdvice
@@ -145,15 +145,24 @@ class Tally:
     counts: Counter[str] = field(default_factory=Counter)
     gaps: dict[str, str] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
+    _first_shift: Doubt | None = None
+    _has_committed_whole_log: bool = False
+
+    @property
+    def shift(self) -> Doubt | None:
+        """Why the indexes look shifted. All tests report with the same code, so one of them can rule that out."""
+        return None if self._has_committed_whole_log else self._first_shift
 
     def copy(self) -> Tally:
-        return Tally(self.counts.copy(), self.gaps.copy(), self.notes.copy())
+        return replace(self, counts=self.counts.copy(), gaps=self.gaps.copy(), notes=self.notes.copy())
 
     def add(self, group: Group) -> None:
         tracker = group.tracker
         flaws = dict.fromkeys(tracker.invalid, "a report was invalid")
         if shift := group.advice.find_shift():
             flaws["commit"] = "the indexes look shifted"
+        self._first_shift = self._first_shift or shift
+        self._has_committed_whole_log |= group.advice.has_committed_whole_log
         self.add_checks(*group.raft.summarize(flaws, group.explain_lag))
         fields = {name: each for node in group.names for name, each in tracker.read_reported(node).fields.items()}
         notes = filter(

@@ -234,7 +234,7 @@ class UserNodeCheckers(Checkers):
 
     @property
     def is_unrecovered(self) -> bool:
-        return self._problems.unrecovered is not None
+        return RECOVERY in self._problems.undecided
 
     @property
     def has_oddity(self) -> bool:
@@ -270,8 +270,7 @@ class UserNodeCheckers(Checkers):
         counts = self._count_checked()
         if self._options.is_strict:
             counts[STRICT] = self._traffic.messages
-        if self._problems.unrecovered:
-            counts[RECOVERY] = 0
+        counts |= dict.fromkeys(self._problems.undecided, 0)
         for check in dict.fromkeys((*counts, *self._problems.violations)):
             status = self._problems.build_status(check, counts.get(check, 0))
             self._emit_status(check, status, now)
@@ -371,6 +370,8 @@ class UserNodeCheckers(Checkers):
             self._emit_status(self.durability.name, self.durability.finish(), now)
 
     def _find_vacuity(self, result: FinalResult, election_failure: str) -> VacuousRun | None:
+        if self._problems.first_unsupported:  # an invariant function can be unusable in a run without a workload, too
+            return VacuousRun(VacuityCode.FEW_SUCCESSES, self._problems.first_unsupported)
         if self._options.workload:
             if reason := self._describe_lack_of_successes():
                 return VacuousRun(VacuityCode.FEW_SUCCESSES, reason)
@@ -389,8 +390,6 @@ class UserNodeCheckers(Checkers):
         return vacuity
 
     def _describe_lack_of_successes(self) -> str:
-        if self._problems.first_unsupported:
-            return self._problems.first_unsupported
         workload = WORKLOADS.get(self._options.workload)
         rare = workload.rare if workload else ()  # the history check knows how often these may fail
         for name, line in self.successes.last_failures.items():

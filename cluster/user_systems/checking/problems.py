@@ -21,6 +21,7 @@ from cluster.user_systems.protocol.control import Problem, ProblemKind
 PROTOCOL: Final = "protocol"  # violated if a message node or an adapter breaks the protocol, or a node crashes
 RECOVERY: Final = "recovery"  # violated if the system never works again after the faults
 ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term
+STATE_COVERAGE: Final = "state coverage"  # unknown if some reported state could not be checked; otherwise absent
 STRICT: Final = "strict"  # only with `--strict`; violated by a warning about the system's behavior
 
 _CHECK_BY_PROBLEM_KIND = {
@@ -29,6 +30,7 @@ _CHECK_BY_PROBLEM_KIND = {
     ProblemKind.CRASH: NO_CRASHES,
     ProblemKind.DEAD: RECOVERY,
 }
+_UNDECIDED_BY_PROBLEM_KIND = {ProblemKind.UNRECOVERED: RECOVERY, ProblemKind.UNCHECKED_STATE: STATE_COVERAGE}
 _WARNING_CODES = {ProblemKind.INCOMPLETE_FILE: INCOMPLETE_FILE, ProblemKind.UNUSED: UNUSED_SERVER}
 _WARNINGS_MAX = 200  # of different kinds
 
@@ -40,7 +42,7 @@ class ProblemLog:
         violations: The first problem of each violated check, and the number of its problems.
         warnings: The problems, grouped by node and by code or else text.
         first_unsupported, first_bypass: The text of the first problem of that kind, or "".
-        unrecovered: The first problem of that kind.
+        undecided: The first problem of each check that is unknown.
         has_oddity: Whether there is a warning that `--strict` makes a violation.
     """
 
@@ -61,13 +63,13 @@ class ProblemLog:
         self.warnings: dict[tuple[str, str], WarningGroup] = {}
         self.first_unsupported = ""
         self.first_bypass = ""
-        self.unrecovered: Problem | None = None
+        self.undecided: dict[str, Problem] = {}
         self.has_oddity = False
 
     def report(self, problem: Problem, *, is_final: bool) -> None:
         """Log a problem. One from the final checks (`is_final`) is kept even if the log is full."""
-        if problem.kind is ProblemKind.UNRECOVERED:
-            self.unrecovered = self.unrecovered or problem
+        if check := _UNDECIDED_BY_PROBLEM_KIND.get(problem.kind):
+            self.undecided.setdefault(check, problem)
             self._on_violation(self._read_time_us())
             return
         self.warn(problem, is_final=is_final)
@@ -108,8 +110,8 @@ class ProblemLog:
         self._on_violation(event.at_us)
 
     def build_status(self, check: str, checked_count: int) -> CheckStatus:
-        if check == RECOVERY and check not in self.violations and self.unrecovered:
-            return CheckStatus(UNKNOWN, checked_count, self.unrecovered.text, self.unrecovered.detail)
+        if check not in self.violations and (problem := self.undecided.get(check)):
+            return CheckStatus(UNKNOWN, checked_count, problem.text, problem.detail)
         if check not in self.violations:
             return CheckStatus(OK, checked_count, "")
         first, count = self.violations[check]

@@ -6,8 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
 from cluster.check.invariants.election_safety import ElectionSafety
-from cluster.check.states.advice import Doubt
-from cluster.check.states.fields import DOCUMENTED_FIELDS
+from cluster.check.states.advice import DAMAGE, Doubt
 from cluster.check.states.groups import Group, Reading, Tally
 from cluster.check.states.lines import quotes_update
 from cluster.check.states.members import Ignored
@@ -27,18 +26,6 @@ _OTHER_VIOLATIONS_MAX: Final = 5
 _LINE_DIGITS_MAX: Final = 18  # `int` rejects a very long number
 # Go prints the results of subtests after the last of them. An older one's failure is still reported, without its story.
 _WAITING_TESTS_MAX: Final = 100
-# By the code of a warning that a change of state is missing from the checks. The warning itself gives the details.
-_DAMAGE: Final = {
-    "state line": Doubt(
-        "is a torn or malformed state line",
-        "print each state line with a single write, so that other output cannot split it",
-    ),
-    "state id": Doubt("is a state line of an unknown node", "add faultline_id to every state line"),
-    **{
-        f"state {name}": Doubt(f"has an invalid {name!r}", "correct that field as the warning says")
-        for name in DOCUMENTED_FIELDS
-    },
-}
 
 
 class FailedTest(NamedTuple):
@@ -87,13 +74,12 @@ class LogReport:
     damage: Doubt | None = None
     _cluster_doubt: Doubt | None = None
     _first_mistake: Mistake | None = None
-    _shift: Doubt | None = None
-    _has_committed_whole_log: bool = False
+    _has_violation_outside_logs: bool = False
 
     @property
     def doubt(self) -> Doubt | None:
         """Why the checks may have missed a violation."""
-        return self._cluster_doubt or (None if self._has_committed_whole_log else self._shift) or self.damage
+        return self._cluster_doubt or self.checks.shift or self.damage
 
     @property
     def mistake(self) -> Mistake | None:
@@ -101,8 +87,8 @@ class LogReport:
         if self.shown is None or not self.shown.violations:
             return None
         mistake = _name_mistake(self.shown) or self._first_mistake
-        if self._shift and not self._has_committed_whole_log:
-            mistake = Mistake(self._shift.problem, self._shift.remedy, is_in_log=True)
+        if shift := self.checks.shift:
+            mistake = Mistake(shift.problem, shift.remedy, is_in_log=True)
         if mistake and mistake.is_in_log and self.shown.violations[0].check_name not in LOG_CHECKS:
             return None
         return mistake
@@ -111,8 +97,8 @@ class LogReport:
         for code, text in reading.warnings.items():
             self.warnings.setdefault(code, f"line {number}: {text}")
             self.warning_counts[code] += 1
-            if code in _DAMAGE and self.damage is None:
-                self.damage = Doubt(f"line {number} {_DAMAGE[code].problem}", _DAMAGE[code].remedy)
+            if code in DAMAGE and self.damage is None:
+                self.damage = Doubt(f"line {number} {DAMAGE[code].problem}", DAMAGE[code].remedy)
         if reading.ignored:
             self.ignored[reading.ignored] += 1
         if reading.doubt and self._cluster_doubt is None:
@@ -124,8 +110,6 @@ class LogReport:
             return
         self.state_line_count += test.state_line_count
         self._first_mistake = self._first_mistake or _name_mistake(test)
-        self._shift = self._shift or test.group.advice.find_shift()
-        self._has_committed_whole_log |= test.group.advice.has_committed_whole_log
         self._add_failure(test)
         if _is_selected(test, self.selector) and _should_replace(self.shown, test):
             self.shown = test
@@ -134,7 +118,9 @@ class LogReport:
         if test.lacks_start and not self.test_count:
             self.warnings["start"] = "the log begins in the middle of a test, so earlier votes and entries are unknown"
         self.test_count += 1
-        self.violated_count += bool(test.violations)
+        if test.violations:
+            self.violated_count += 1
+            self._has_violation_outside_logs |= test.violations[0].check_name not in LOG_CHECKS
         self.checks.add(test.group)
         if test.losses and not self.first_loss:
             change, restart = test.describe_loss().lines
@@ -183,9 +169,9 @@ class LogReport:
 
     def _list_findings(self, *, is_strict: bool) -> Iterator[Finding]:
         failures = f"{format_count(self.failed_count, 'test')} failed"
-        has_oddities = bool(self.loss_count or self.warnings.keys() - _DAMAGE.keys())
+        has_oddities = bool(self.loss_count or self.warnings.keys() - DAMAGE.keys())
         if self.violated_count:
-            yield Finding(FindingKind.VIOLATED, self._describe_violations())
+            yield self._judge_violations()
         if has_oddities and is_strict:
             yield Finding(FindingKind.VIOLATED, "--strict makes warnings failures")
         if self.doubt:
@@ -199,11 +185,13 @@ class LogReport:
         scope = "" if self.has_test_result else "; no test result was found in the log"
         yield Finding(FindingKind.REMARK, f"no invariant was violated{caveat}{scope}")
 
-    def _describe_violations(self) -> str:
-        if self.test_count == 1:
-            return "unless the state lines are wrong" if self.mistake else ""
-        caution = ", but the state lines may be wrong" if self.mistake else ""
-        return f"in {self.violated_count} of {self.test_count} tests{caution}"
+    def _judge_violations(self) -> Finding:
+        tests = f"in {self.violated_count} of {self.test_count} tests" if self.test_count > 1 else ""
+        mistake = self.mistake
+        if mistake is None or (mistake.is_in_log and self._has_violation_outside_logs):
+            return Finding(FindingKind.VIOLATED, tests)
+        violation = f"a violation {tests}".rstrip()
+        return Finding(FindingKind.UNEXPLAINED, f"{violation}, unless the state lines are wrong")
 
 
 def _is_selected(test: Journal, selector: str) -> bool:

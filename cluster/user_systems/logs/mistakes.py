@@ -1,7 +1,7 @@
 """`MistakeFinder`: looks in one test's lines for evidence that the reports are wrong, rather than the Raft.
 
-Wrong reports make a correct Raft violate invariants, and the story then sends its author to the wrong code. The
-evidence never changes a verdict, because a real bug can look the same: a snapshot may really trim one entry too many.
+Wrong reports make a correct Raft violate invariants, and the story then sends its author to the wrong code. A real
+bug can look the same: a snapshot may really trim one entry too many. With such evidence, the verdict is unknown.
 
 A vote that is printed before its candidacy is no evidence. A candidate can send its requests while it holds its lock.
 """

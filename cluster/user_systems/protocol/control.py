@@ -239,6 +239,7 @@ class ProblemKind(StrEnum):
     CRASH = "crash"  # fails the `no crashes` check of servers
     DEAD = "dead"  # fails the `recovery` check
     UNRECOVERED = "unrecovered"  # recovery was not seen, but nothing proves an outage; the `recovery` check is unknown
+    UNCHECKED_STATE = "unchecked-state"  # the checks of reported state have a gap; `state coverage` is unknown
     BYPASS = "bypass"  # servers connect directly and so evade a partition; the run proves nothing
     UNUSED = "unused"  # the table of servers that its `code` names got no traffic during an application's work
 

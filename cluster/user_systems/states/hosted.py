@@ -29,7 +29,6 @@ class HostedNodes:
         self._ids = deque[str](maxlen=_REPLAYED_MAX)
         self._instance: object = None
         self._has_term = False
-        self._has_doubt = False
 
     def observe(self, line: str, update: dict[str, Any], at_us: Micros) -> list[Reading]:
         """Look at a state line of the host. If it shows a second node, become active and read all lines so far."""
@@ -56,9 +55,6 @@ class HostedNodes:
         for group in groups:
             if group not in self._reader.open_groups:
                 self._tally.add(group)
-        if reading.doubt and not self._has_doubt:
-            self._has_doubt = True
-            self._tally.add_notes([reading.doubt.describe()])
         reading.violations = list(map(self._attribute, reading.violations))
         return reading
 

@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from cluster.check.states.advice import ReportAdvice
-from cluster.check.states.custom import CONFIRM_US, CustomInvariant
+from cluster.check.states.advice import DAMAGE, Doubt, ReportAdvice
+from cluster.check.states.custom import CONFIRM_US, KEY_REMEDY, CustomInvariant
 from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState
 from cluster.check.states.groups import Reading, Tally
 from cluster.check.states.lines import find_update, parse_update
@@ -43,6 +43,7 @@ class _Process:
     is_running: bool = False
     events_left: int = _EVENTS_PER_TICK_MAX
     hosted: HostedNodes | None = None  # only of a server
+    torn_line: Doubt | None = None  # if its last state line was malformed, which is harmless if a crash has cut it
 
     @property
     def guests(self) -> HostedNodes | None:
@@ -80,6 +81,7 @@ class NodeStates:
         self._invalid_watches: dict[str, str] = {}
         self._malformed_line = ""
         self._is_shifted = False
+        self._doubt: Doubt | None = None  # the first reason why some state lines were not checked
         self._hosted_checks = Tally()  # of the finished tests
         self._last_reporter: NodeId = ""  # in real time
 
@@ -118,10 +120,18 @@ class NodeStates:
         return tally
 
     def finish(self) -> None:
-        """Give the warnings that need the whole run."""
-        if shift := self._advice.find_shift():
-            self._is_shifted = True
-            self._outbox.report_problem("", "shifted indexes", shift.describe(), ProblemKind.WARNING)
+        """Report why the checks may have missed a violation, which only the whole run can show."""
+        self._is_shifted = self._advice.find_shift() is not None
+        if doubt := self._find_doubt():
+            self._outbox.report_problem("", "unchecked state", doubt.describe(), ProblemKind.UNCHECKED_STATE)
+
+    def _find_doubt(self) -> Doubt | None:
+        doubts = [self._doubt, self._advice.find_shift(), self._count_hosted_checks().shift]
+        doubts += (process.torn_line for process in self._processes.values() if process.is_running)
+        if self.tracker.is_real_time:  # a sweep judges the keys of all its seeds together
+            notes = (note for invariant in self._invariants for note in invariant.list_key_notes().values())
+            doubts += (Doubt(note, KEY_REMEDY) for note in notes if not self.describe_unusable_code())
+        return next(filter(None, doubts), None)
 
     def add_to(self, counts: TrafficCounted) -> TrafficCounted:
         checks, gaps = self.summarize()
@@ -154,10 +164,14 @@ class NodeStates:
         process = self._processes[node]
         if guests := process.guests:
             reading = guests.read_line(line, self._clock.machine_us)
-            return reading is not None and self._show_guests(node, guests, [reading], is_real_time=is_real_time)
+            if reading is None:
+                return False
+            self._confirm_torn_line(process)
+            return self._show_guests(node, guests, [reading], is_real_time=is_real_time)
         text = find_update(line)
         if text is None:
             return False
+        self._confirm_torn_line(process)
         try:
             update = parse_update(text)
         except InvalidState as error:
@@ -179,6 +193,10 @@ class NodeStates:
             self._warn(node, code, f"ignored {shown!r} in a faultline-state line: {reason}")
         return True
 
+    def _confirm_torn_line(self, process: _Process) -> None:
+        """Handle a further state line, which shows that no crash has cut the previous one."""
+        self._doubt = self._doubt or process.torn_line
+
     def _show_guests(self, host: NodeId, guests: HostedNodes, readings: list[Reading], *, is_real_time: bool) -> bool:
         """Report what the lines of hosted nodes have shown. Return whether they were well-formed."""
         fields = guests.summarize()
@@ -186,6 +204,7 @@ class NodeStates:
             self.tracker.begin_line(host, fields, self._clock.machine_us)
         self._apply(host, fields, is_watched=False)
         for reading in readings:
+            self._doubt = self._doubt or reading.doubt
             for code, text in reading.warnings.items():
                 self._warn(host, code, text)
             for violation in reading.violations:
@@ -223,6 +242,13 @@ class NodeStates:
 
     def _warn(self, node: NodeId, code: str, text: str) -> None:
         self._outbox.report_problem(node, code, f"{node}: {text}", ProblemKind.WARNING)
+        if code not in DAMAGE:
+            return
+        doubt = Doubt(f"a line of {node} {DAMAGE[code].problem}", DAMAGE[code].remedy)
+        if code == "state line":
+            self._processes[node].torn_line = doubt
+        else:
+            self._doubt = self._doubt or doubt
 
     # ---- real time --------------------------------------------------------------------------------------------------
 

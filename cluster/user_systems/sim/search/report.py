@@ -5,6 +5,7 @@ from collections.abc import Iterator
 import msgspec
 from msgspec.structs import replace
 
+from cluster.check.states.custom import KEY_REMEDY
 from cluster.commands import display_command
 from cluster.core.types import SECOND
 from cluster.failure_story.diagnosis import Diagnosis, summarize_experiments
@@ -214,6 +215,8 @@ def _describe_violations(totals: ProgramTotals) -> str:
 def _list_doubts(plan: SweepPlan, totals: ProgramTotals) -> Iterator[Finding]:
     if Verdict.UNKNOWN in totals.verdicts:
         yield Finding(FindingKind.UNEXPLAINED, _describe_seeds(totals, Verdict.UNKNOWN))
+    for note in totals.unknown_keys.values():
+        yield Finding(FindingKind.UNEXPLAINED, f"{note}; {KEY_REMEDY}")
     if not totals.seed_count:
         yield Finding(FindingKind.UNEXPLAINED, "no seed finished")
     if totals.is_mostly_vacuous:  # harsh conditions make some seeds vacuous even for a correct program

@@ -120,6 +120,7 @@ class ProgramTotals(BaseTotals):
         state_checks: The checks of the nodes' reported state that examined anything.
         state_gaps: What each check that ran in no seed lacked in the first.
         known_keys: The keys in the invariants' files that any seed reported.
+        unknown_keys: The note for each other key that an invariant has tried to read.
         incomplete_invariants: The error of each invariant that was incomplete in the first seed, until it has a result.
         outages: The first vacuous runs that ended while the service was down.
         worst_outages, outage_seed: The outages of the seed in which they lasted longest.
@@ -162,6 +163,7 @@ class ProgramTotals(BaseTotals):
     state_checks: tuple[str, ...] = ()
     state_gaps: dict[str, str] = msgspec.field(default_factory=dict)
     known_keys: set[str] = msgspec.field(default_factory=set)
+    unknown_keys: dict[str, str] = msgspec.field(default_factory=dict)
     incomplete_invariants: dict[str, str] = msgspec.field(default_factory=dict)
     leader_changes: int | None = None
     has_struck_leader: bool = False
@@ -314,10 +316,10 @@ class ProgramTotals(BaseTotals):
         errors = outcome.incomplete_invariants if self.seed_count == 1 else self.incomplete_invariants
         self.incomplete_invariants = {name: text for name, text in errors.items() if text and name in self.state_gaps}
         for key, text in outcome.key_notes.items():
-            self.notes.setdefault(f"key {key}", SeedsWith(outcome.setup.seed, text)).count += 1
+            self.unknown_keys.setdefault(key, text)
         self.known_keys |= outcome.known_keys
         for key in self.known_keys:
-            self.notes.pop(f"key {key}", None)
+            self.unknown_keys.pop(key, None)
 
     def _group(
         self, outcome: ProgramOutcome, findings: Sequence[Finding], classes: Mapping[tuple[str, str], Classified]

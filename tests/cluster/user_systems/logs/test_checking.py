@@ -371,7 +371,16 @@ def test_snapshot_that_moves_entries_is_a_mistake(first, evidence):
     assert evidence in read(election(log=entries, commit=2), snapshot).mistake.evidence
 
 
+@pytest.mark.parametrize(("has_two_leaders", "expected"), [(False, UNKNOWN), (True, VIOLATION)])
+def test_mistake_in_a_log_casts_no_doubt_on_the_election_of_another_test(has_two_leaders, expected):
+    entries = [{"Term": 1, "Command": name} for name in "abcd"]
+    snapshot = state(0, "leader", 1, 0, log={"first": 2, "entries": entries[2:]})
+    second = ["=== RUN   TestB", *election(), state(2, "leader" if has_two_leaders else "follower", 1, 0)]
+    report = read(["=== RUN   TestA"], election(log=entries, commit=2), snapshot, ["--- PASS: TestA (1.00s)"], second)
+    assert (decide(report), report.violated_count) == (expected, 1 + has_two_leaders)
+
+
 @pytest.mark.parametrize(("time", "is_mistake"), [("10:00:00.1 ", True), ("10:00:00.3 ", False), ("09:00:00 ", False)])
 def test_lines_of_one_node_out_of_order_are_a_mistake(time, is_mistake):
     report = read(election(prefix="10:00:00.2 ", commit=1), state(0, "leader", 1, 0, prefix=time, commit=0))
-    assert (decide(report), bool(report.mistake)) == (VIOLATION, is_mistake)
+    assert (decide(report), bool(report.mistake)) == (UNKNOWN if is_mistake else VIOLATION, is_mistake)

@@ -331,7 +331,7 @@ def test_snapshot_of_a_log_with_indexes_ends_at_the_commit_index(transcript, exp
         ("n0 commit=0 log=[0,1]", ""),
     ],
 )
-def test_shifted_indexes_are_a_warning(transcript, remedy):
+def test_shifted_indexes_leave_the_state_unchecked(transcript, remedy):
     cluster = Cluster().play(transcript)
     cluster.states.finish()
     cluster.settle()
@@ -533,6 +533,34 @@ def test_malformed_line_is_a_warning_and_causes_no_violation():
         ("warning", "n1: ignored 'term' in a faultline-state line: expe"),
     ]
     assert cluster.violations == []
+
+
+def list_doubts(cluster):
+    cluster.states.finish()
+    cluster.settle()
+    return [problem.text for problem in cluster.problems if problem.kind == "unchecked-state"]
+
+
+@pytest.mark.parametrize(
+    ("rest", "is_unchecked"), [("", True), ("n1 commit=1 \n n1 restart", True), ("n1 restart \n n1 term=1", False)]
+)
+def test_torn_line_leaves_the_state_unchecked_unless_a_crash_has_cut_it(rest, is_unchecked):
+    cluster = Cluster().play(ELECTED)
+    cluster.states.read_line("n1", 'faultline-state {"log": [1, ')
+    assert ("a line of n1 is a torn" in str(list_doubts(cluster.play(rest)))) is is_unchecked
+
+
+@pytest.mark.parametrize(("key", "is_unchecked"), [("term", False), ("trem", True)])
+def test_invariant_that_reads_an_unreported_key_leaves_the_state_unchecked(tmp_path, key, is_unchecked):
+    (tmp_path / "rules.py").write_text(f"def rule(states):\n    assert len(states) < 2 or states['n0']['{key}']")
+    invariants = load_invariants([str(tmp_path / "rules.py")], ("n0", "n1", "n2"))
+    cluster = Cluster(is_simulated=False, invariants=invariants).play("n0 term=1").play("n1 term=1")
+    assert ("'trem', which no node ever reported" in str(list_doubts(cluster))) is is_unchecked
+
+
+def test_invalid_field_leaves_the_state_unchecked():
+    [text] = list_doubts(Cluster().play(ELECTED + 'n1 term="1"'))
+    assert text.startswith("a line of n1 has an invalid 'term'")
 
 
 def test_reported_role_replaces_the_inferred_one():

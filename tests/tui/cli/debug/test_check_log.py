@@ -300,7 +300,7 @@ def test_failed_test_without_state_lines_is_named_first(check):
 
 def test_mistake_in_the_reports_comes_before_the_story(check):
     code, out = check([*election(prefix="10:00:02 "), state(0, prefix="10:00:01 ")])
-    assert (code, out.startswith("CAUTION")) == (1, True)
+    assert (code, out.startswith("CAUTION")) == (3, True)
     assert "line 7 has an earlier time than line 6" in out.splitlines()[0]
 
 

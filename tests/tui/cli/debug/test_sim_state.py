@@ -164,7 +164,7 @@ def test_unusable_option_is_a_one_line_error(cli, options, cause):
     [
         ("s['late'] > 0", 0, ""),
         ("s['early'] != 3 or s['late'] > 0", 0, ""),
-        ("s['early'] != 3 or s['ltae'] > 0", 0, "'ltae', which no node ever reported"),
+        ("s['early'] != 3 or s['ltae'] > 0", 3, "'ltae', which no node ever reported"),
         ("s['late'] < 0", 1, ""),
         ("s['ltae'] > 0", 2, ""),
     ],
@@ -180,7 +180,7 @@ def test_missing_key_is_judged_over_the_whole_sweep(cli, monkeypatch, condition,
     options = ("-n", "1", "--for", "4s", "--seeds", "0..2", "--watch", watch, "--invariant", "rules.py", "--strict")
     status, out, err = cli("sim", *NODE, *SMALL, *options, "--no-shrink")
     assert (status, note in out, "ever reported" in out) == (code, True, bool(note)), out + err
-    assert ("'ltae', which no node ever reported" in err) == (code == 2)
+    assert ("'ltae', which no node ever reported" in out + err) == (code >= 2)
 
 
 @needs("node")

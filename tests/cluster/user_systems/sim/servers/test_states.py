@@ -131,6 +131,11 @@ def test_ids_of_one_process_are_separate_nodes(tmp_path):
     assert [each.evidence for each in outcome.findings] == ["a and b are both leader in term 1"]
 
 
+def test_invalid_line_of_a_hosted_node_is_unknown(tmp_path):
+    outcome = run_reports(tmp_path, [*STARTS, ("a", "leader", 1, "a"), ("b", "leader", "one", "b")])
+    assert (outcome.verdict, "has an invalid 'term'" in outcome.reason) == ("unknown", True)
+
+
 def test_provisional_id_is_the_same_node(tmp_path):
     outcome = run_reports(tmp_path, [*STARTS[:2], ("b", "leader", 2, "b"), ("b", "follower", 1, None)])
     assert [each.evidence for each in outcome.findings] == ["the term of n1 decreased from 2 to 1"]
