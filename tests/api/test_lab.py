@@ -107,8 +107,9 @@ async def test_commands_raise_typed_errors():
         async with lab.fault("crash n1"):
             with pytest.raises(faultline.CommandFailed):
                 await lab.put("k", "v")
+        await lab.leader()
         with pytest.raises(faultline.ExpectationMissed):
-            await lab.run("expect n1 paused within 10ms")
+            await lab.run("expect no leader for 60s")  # no stall of the host can explain this miss
         await lab.run("freeze")
         report = await lab.finish()
     assert not report

@@ -82,7 +82,7 @@ PROGRESS_ON_STDERR = ["live", "run"]
 
 @pytest.fixture
 def here(runtime: Path) -> Path:
-    (runtime / "drill.txt").write_text("at 0 expect n1 down within 100ms\n")
+    (runtime / "drill.txt").write_text("at 0 expect no leader for 1s\n")
     (runtime / "history.jsonl").write_text(
         '{"type": "invoke", "process": 1, "f": "write", "value": 1}\n'
         '{"type": "ok", "process": 1, "f": "write", "value": 1}\n'

@@ -27,7 +27,7 @@ def test_piped_script_is_run_and_checked(runtime: Path) -> None:
 
 @pytest.mark.exhaustive
 def test_failed_expectation_exits_with_1(runtime: Path) -> None:
-    done = faultline(runtime, "live", "--lines", "-n", "3", stdin=b"at 0 expect n1 down within 200ms\n")
+    done = faultline(runtime, "live", "--lines", "-n", "3", stdin=b"at 0 expect no leader for 5s\n")
     assert done.returncode == 1
     assert "Expectation failed" in done.stdout
 
