@@ -340,7 +340,9 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
         outcome = run_with_logs(program.launcher, repro.setup, options["log_dir"], record_into(recorded))
     else:
         outcome = run_with_progress(program.launcher, repro.setup, record_into(recorded), "replaying the repro")
-    report = recheck(program, repro, options["repro"], outcome, recorded, sweep)
+    report = recheck(
+        program, repro, options["repro"], outcome, recorded, sweep, has_given_seeds=_is_given(ctx, "seeds")
+    )
     is_same = report.replay and not report.replay.difference
     page = options["page"]
     if program.launcher.servers and report.totals.violations and not is_same:  # the stored run already has its page

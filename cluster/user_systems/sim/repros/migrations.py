@@ -10,7 +10,7 @@
 | 12 | `signatures`, `CrashPoint.tears`, and the facts of a story as fields |
 | 13 | Patterns that end in `returns data`, and the results of an application's requests and checks |
 | 14 | The options of a cell of `app`, `Dependencies.checksums`, and two more aimed faults |
-| 15 | Masked arguments and scripts, `ProgramSetup.masked_in_shapes` and `ProgramSetup.heals_by_listed_id` |
+| 15 | Masked arguments and scripts, `ProgramSetup.masked_in_shapes`, more switches, and the failure's `rate` |
 
 `ProgramSetup` has a switch only where an older repro would otherwise not repeat its stored run.
 """

@@ -45,6 +45,7 @@ from cluster.user_systems.sim.repros.dependencies import (
     list_program_changes,
     list_system_changes,
 )
+from cluster.user_systems.sim.repros.failure_rate import FailureRate
 from cluster.user_systems.sim.repros.migrations import migrate
 from cluster.user_systems.sim.repros.state_trimming import trim_states
 from cluster.user_systems.sim.run.launcher import Launcher
@@ -89,6 +90,7 @@ class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
         dependencies: For servers, this replaces `imports`.
         signatures: Those of the failure, and of the other checks that it fails. Older formats have none.
         plan, seeds: The options, and the first and last seed, of the sweep that found the failure.
+        rate: How often that sweep found it. None in an older format, and if no sweep found it.
         recording: The frames of the run's recording, compressed.
     """
 
@@ -102,6 +104,7 @@ class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
     trace_hash: str
     plan: SweepPlan
     seeds: tuple[int, int]
+    rate: FailureRate | None = None
     setup: ProgramSetup
     recording: bytes = b""
 

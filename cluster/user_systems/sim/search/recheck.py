@@ -2,7 +2,7 @@
 
 Invariants:
 - A replay that passes is followed by a new sweep. A changed program can miss the stored schedule and still have the
-  bug.
+  bug. The rarer the failure was, the more seeds must pass (see `FailureRate`).
 - A program that has not changed never passes.
 """
 
@@ -18,6 +18,7 @@ from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.phrases import format_count
 from cluster.user_systems.checking.checkers import NO_CRASHES
 from cluster.user_systems.sim.driver import record_into, run_program
+from cluster.user_systems.sim.repros.failure_rate import FailureRate
 from cluster.user_systems.sim.repros.repro import Program, ProgramRepro, check_replay, explain_difference
 from cluster.user_systems.sim.run.outcome import MISSED_POINT_NOTE, ProgramOutcome, name_crash
 from cluster.user_systems.sim.search.determinism import find_divergence
@@ -26,7 +27,9 @@ from cluster.user_systems.sim.search.totals import ProgramTotals
 from cluster.user_systems.sim.setup import parse_lines
 
 _SEARCH_SEEDS_MIN = 50
-_MORE_SEEDS = 500  # only a suggestion; it usually finds a bug that one seed in 100 shows
+# Each is 20 default sweeps, which is enough for any failure that a default sweep has found.
+_FIX_SEEDS_MAX = 2_000
+_SERVER_FIX_SEEDS_MAX = 400
 
 # Sweeps the repro's plan. It takes the default seeds, and a message for the user in which `{}` stands for the seeds.
 Sweep = Callable[[tuple[int, int], str], ProgramReport]
@@ -39,6 +42,8 @@ def recheck(
     outcome: ProgramOutcome,
     recorded: list[Event | HistoryLine],
     sweep: Sweep,
+    *,
+    has_given_seeds: bool = False,
 ) -> ProgramReport:
     """Return the report of `outcome`, the replay of the repro at `path`, or of a new sweep if it no longer fails."""
     check_replay(repro, program, outcome)
@@ -75,28 +80,25 @@ def recheck(
         return replace(searched, replay=replace(replay, is_swept=True))
     if not is_swept:
         return report
-    report = replace(_confirm_fix(program, repro, sweep), replay=replay)
-    if report.verdict.code is ExitCode.PASS:
-        report.notes.append(
-            "any change, even a new log line, can make a run miss a rare bug; "
-            f"to search further, add --seeds {report.totals.next_seed}..{report.totals.next_seed + _MORE_SEEDS - 1}"
-        )
+    report = replace(_confirm_fix(program, repro, sweep, has_given_seeds), replay=replay)
     if missed := outcome.notes.get(MISSED_POINT_NOTE):  # the replay has then tested less than it seems
         report.notes.append(f"in the replay, {missed}")
     return report
 
 
-def _confirm_fix(program: Program, repro: ProgramRepro, sweep: Sweep) -> ProgramReport:
-    report = sweep(repro.seeds, "the stored run no longer fails; sweeping seeds {} again")
+def _confirm_fix(program: Program, repro: ProgramRepro, sweep: Sweep, has_given_seeds: bool) -> ProgramReport:
+    first, last = repro.seeds
+    rate = repro.rate or _guess_rate(repro)
+    needed = rate.count_seeds_needed()
+    count = min(needed, _FIX_SEEDS_MAX if program.launcher.kind.is_quick else _SERVER_FIX_SEEDS_MAX)
+    rarity = f"{rate.failed:,} of {format_count(rate.tried, 'seed')} had failed"
+    seeds = (first, max(last, first + count - 1))
+    report = sweep(seeds, f"the stored run no longer fails; {rarity}, so sweeping seeds {{}}")
     check = repro.finding.check
     # After a fix, an invariant may run without ever reaching its assert.
     checks = (*report.totals.state_checks, *program.launcher.state_options.invariant_names)
     if report.verdict.code is ExitCode.PASS and repro.finding.is_of_state and check not in checks:
         reason = f"the check that failed ({display_check(check)}) no longer runs; report the same state as before"
-        report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
-    needed = repro.seeds[1] - repro.seeds[0] + 1
-    if report.verdict.code is ExitCode.PASS and report.totals.is_late and report.totals.seed_count < needed:
-        reason = f"a fix needs {needed:,} seeds, but the time ended after {report.totals.seed_count:,}; omit --explore"
         report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
     if report.verdict.code is ExitCode.PASS and repro.setup.is_explored:  # such seeds pass even if their actions fail
         commands = (line.command for line in parse_lines(repro.setup, repro.setup.faults))
@@ -105,7 +107,22 @@ def _confirm_fix(program: Program, repro: ProgramRepro, sweep: Sweep) -> Program
         if name := next((each for each in names if each in failed and not report.totals.faults[each]), ""):
             reason = f"the repro's action {name} never succeeded, so the fix is untested; repair the action"
             report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
+    if report.verdict.code is ExitCode.PASS and report.totals.seed_count < needed:
+        advice = "omit --explore" if report.totals.is_late else f"use --seeds {first}..{first + needed - 1}"
+        reason = f"{rarity}, so a fix must pass {needed:,} seeds, not {report.totals.seed_count:,}; {advice}"
+        if has_given_seeds and not report.totals.is_late:  # the user has asked only about these seeds
+            report.notes.append(reason)
+        else:
+            report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
     return report
+
+
+def _guess_rate(repro: ProgramRepro) -> FailureRate:
+    """Assume that no seed failed before the stored one."""
+    first, last = repro.seeds
+    if repro.plan.exploration:  # its range has at least as many seeds as led up to the failure
+        return FailureRate(1, last - first + 1)
+    return FailureRate(1, max(1, repro.setup.seed - first + 1))
 
 
 def _mask_crash_code(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> ProgramRepro:

@@ -23,6 +23,7 @@ from cluster.text.phrases import format_count
 from cluster.user_systems.checking.checkers import NO_CRASHES
 from cluster.user_systems.sim.driver import record_into, run_program
 from cluster.user_systems.sim.plan import SweepPlan
+from cluster.user_systems.sim.repros.failure_rate import measure_failure_rate
 from cluster.user_systems.sim.repros.repro import Program, ProgramRepro
 from cluster.user_systems.sim.run.launcher import OutOfTime
 from cluster.user_systems.sim.run.outcome import ProgramOutcome
@@ -274,6 +275,7 @@ class SweepRepros:
 
     def _save(self, group: FailureGroup, recorded: Sequence[Event | HistoryLine], diagnosis: Diagnosis) -> None:
         group.diagnosis = diagnosis
+        tried = self._seeds[: self._totals.seed_count]
         repro = ProgramRepro(
             program=self._program.identity,
             finding=group.finding,
@@ -282,6 +284,7 @@ class SweepRepros:
             trace_hash=group.smallest.trace_hash,
             plan=self._plan,
             seeds=(self._seeds[0], self._seeds[-1]),
+            rate=measure_failure_rate(self._plan, group.smallest.setup.seed, group.seeds, group.count, tried),
             setup=group.smallest.setup,
         )
         content = self._program.encode_repro(repro, group.smallest, recorded)

@@ -131,7 +131,16 @@ def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim, monkeypat
     claim = "failure was not seen in the replay or in 3 seeds; the program's arguments have changed"
     assert out.startswith(f"PASS       The {claim}.\n")
     assert out.endswith(f"the {claim}\n")
-    assert "can make a run miss a rare bug; to search further, add --seeds 3..502" in out
+
+    code, out, _ = sim("--repro", repro, *NODE, "--seeds", "0..1")
+    assert (code, "3 of 3 seeds had failed, so a fix must pass 3 seeds, not 2" in " ".join(out.split())) == (0, True)
+
+    # One failure in 3 seeds needs more than the original sweep, and more than a lower bound allows.
+    rare = json.loads(Path(repro).read_text(encoding="utf-8")) | {"rate": {"failed": 1, "tried": 3}}
+    Path("rare.json").write_text(json.dumps(rare), encoding="utf-8")
+    monkeypatch.setattr("cluster.user_systems.sim.search.recheck._FIX_SEEDS_MAX", 4)
+    code, _, err = sim("--repro", "rare.json", *NODE)
+    assert (code, "must pass 57 seeds, not 4; use --seeds 0..56" in err) == (3, True)
 
     with monkeypatch.context() as patch:  # a run that was stopped does not show that the failure is gone
         patch.setattr("cluster.user_systems.sim.messages.run._MESSAGES_PER_NODE_S_MAX", 0)
