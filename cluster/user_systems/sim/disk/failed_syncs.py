@@ -4,8 +4,8 @@ Linux marks such a page clean. Reads still return the new data, but no later syn
 writes to that page again (Rebello et al., "Can Applications Recover from fsync Failures?", USENIX ATC 2020). After a
 power loss, the page has its old contents, with zeros in place of appended data.
 
-This model loses a page only after a *retry*: a successful sync by the process and the descriptor that saw the failure.
-Any other sync saves the page, for two reasons:
+This model loses a page only after a *retry*: a successful sync by the process that saw the failure, through the same
+descriptor, or through any if it had no other. Any other sync saves the page, for two reasons:
 
 - Linux would report the failure to each other open descriptor too, whereas the runtime reports it only once.
 - Exiting is the accepted response to the failure, although recovery then reads unwritten data from the page cache.
@@ -15,21 +15,27 @@ Any other sync saves the page, for two reasons:
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from cluster.user_systems.sim.disk.inodes import BLOCK_BYTES, Write, overwrite
 from cluster.user_systems.sim.setup import FileChange
 
+_ANY_FD: Final = -1
+
 
 class SyncResult(NamedTuple):
-    """The end of a sync. `start` differs after each restart of the node."""
+    """The end of a sync. `start` differs after each restart of the node.
+
+    `is_only_fd` is 1 if the sync failed, and the process had no other descriptor of the file.
+    """
 
     errno: int = 0
     start: int = 0
     pid: int = 0
     fd: int = 0
+    is_only_fd: int = 0
 
 
 @dataclass
@@ -60,11 +66,11 @@ class FailedPages:
                     pages.setdefault(index, _Page(write.change, result.start)).undo.append((offset, old))
         self._pages = pages | self._pages
         for page in self._pages.values():
-            page.descriptors.add((result.pid, result.fd))
+            page.descriptors.add((result.pid, _ANY_FD if result.is_only_fd else result.fd))
 
     def record_success(self, result: SyncResult) -> None:
         for index, page in list(self._pages.items()):
-            if (result.pid, result.fd) in page.descriptors:
+            if page.descriptors & {(result.pid, result.fd), (result.pid, _ANY_FD)}:
                 page.is_retried = True
             elif not page.is_retried or page.start == result.start:  # a restart does not make up for a retry
                 del self._pages[index]

@@ -17,6 +17,7 @@ from cluster.text.phrases import format_count
 from cluster.user_systems.protocol.outbox import Clock
 from cluster.user_systems.sim.disk.failed_syncs import SyncResult
 from cluster.user_systems.sim.disk.file_table import FileTable
+from cluster.user_systems.sim.disk.mappings import STORE
 from cluster.user_systems.sim.disk.model import Disk, FileOperation, OutsideFile
 from cluster.user_systems.sim.disk.native import NativeDisk
 from cluster.user_systems.sim.setup import FileChange, ProgramSetup
@@ -88,6 +89,7 @@ class Machine:
         self._is_server = setup.options.servers is not None
         self._keeps_lock_files = self._is_server and (setup.keeps_lock_files or setup.is_explored)
         self._spares_native_syncs = setup.spares_native_syncs and not is_native
+        self._follows_closely = setup.follows_disk_closely
         self._clock = clock
         self._kept = {change.number for change in setup.kept_changes if change.node == node}
         self._operation_count = 0
@@ -98,7 +100,7 @@ class Machine:
         self.file_table = FileTable.of_servers(data_dir.parent) if self._is_server else FileTable.of_node(data_dir)
         self.disk: Disk | None = None
         if can_lose_power and is_native:
-            self.disk = NativeDisk(data_dir, self.file_table)
+            self.disk = NativeDisk(data_dir, self.file_table, follows_mappings=self._follows_closely)
         elif can_lose_power:
             self.disk = Disk(data_dir, follows_moves=setup.simulates_directories)
         self.aim: CrashAim | None = None
@@ -114,16 +116,22 @@ class Machine:
     def can_tear(self) -> bool:
         return self.disk is not None and self.disk.can_tear
 
+    @property
+    def follows_mappings(self) -> bool:
+        return self._follows_closely and isinstance(self.disk, NativeDisk)
+
     def mark_durable(self) -> None:
         """Make the files of a stopped server durable, and follow them from now on by the lenient rules for servers."""
         if self.disk is not None:
-            pinned_paths = self.disk.pinned_paths
-            self.disk = NativeDisk(self._data_dir, self.file_table, is_lenient=True)
-            self.disk.pinned_paths = pinned_paths
+            disk = NativeDisk(self._data_dir, self.file_table, is_lenient=True, follows_mappings=self._follows_closely)
+            disk.pinned_paths = self.disk.pinned_paths
+            disk.untested_paths = self.disk.untested_paths
+            self.disk = disk
 
     def write_back(self) -> None:
         """Make all changes so far durable, as the kernel may at any time."""
         if isinstance(self.disk, NativeDisk):
+            self.record_stores()
             self.disk.keep_all()
 
     def record_imports(self, paths: Sequence[str]) -> None:
@@ -175,7 +183,14 @@ class Machine:
 
     def begin_operation(self, operation: FileOperation) -> None:
         if self.disk is not None:
+            self.record_stores(operation)
             self.disk.begin(operation)
+
+    def record_stores(self, before: FileOperation | None = None) -> None:
+        """Count the stores to mapped files as writes: those that an operation concerns, or else all."""
+        if isinstance(self.disk, NativeDisk):
+            for store in self.disk.find_stores(before):
+                self.finish_operation(store)
 
     def finish_operation(self, operation: FileOperation) -> None:
         if self.disk is None:
@@ -184,7 +199,7 @@ class Machine:
         self._operation_count += 1
         self._first_numbers.setdefault(now_us, self._operation_count)
         self.disk.finish(operation, FileChange(self._node, self._operation_count, now_us, str(operation)))
-        self.tearable_count += self.disk.can_tear
+        self.tearable_count += self.disk.can_tear and operation.call != STORE
         if self._operation_count in self._kept or (
             self._keeps_lock_files and changes_lock_file(operation, ("create", "write"))
         ):
@@ -197,7 +212,7 @@ class Machine:
 
     def complete_sync(self, thread: int, result: SyncResult) -> None:
         if isinstance(self.disk, NativeDisk):
-            self.disk.complete_sync(thread, result)
+            self.disk.complete_sync(thread, result if self._follows_closely else result._replace(is_only_fd=0))
 
     def record_outside(self, file: OutsideFile | None) -> None:
         if self.disk is not None and file is not None:
@@ -209,6 +224,7 @@ class Machine:
         keep_chance = SeededRng(self._seed, "power", fault_key).choice(_KEEP_CHANCES)
         torn = []
         if isinstance(self.disk, NativeDisk):
+            self.record_stores()
             self.disk.write_back(self._clock.lab_us)
             torn = self.disk.tear(self._create_rng) if self.tears else []
         lost = self.disk.lose_power(keep_chance, self._create_rng) + torn

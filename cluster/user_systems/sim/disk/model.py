@@ -109,6 +109,7 @@ class Disk:
 
     Attributes:
         pinned_paths: The files whose changes could not be followed.
+        untested_paths: Those of them that the native runtime knows to be mapped, and to need syncs.
         can_tear: Whether a power loss could keep a part of the latest operation.
     """
 
@@ -121,6 +122,7 @@ class Disk:
         self._orders_relinks = False
         self._has_native_syncs = False
         self.pinned_paths: set[str] = set()
+        self.untested_paths: set[str] = set()
         self.can_tear = False
 
     def begin(self, operation: FileOperation) -> None:
@@ -341,7 +343,7 @@ class Disk:
             inode.is_pinned = True
             inode.writes.clear()
             if inode.file_type != stat.S_IFDIR:
-                self.pinned_paths.add(_display_path(names))
+                self.pinned_paths.add(display_path(names))
 
     def _persist(self, entries: Iterable[Entry], before: float = math.inf) -> None:
         """Make the changes to these entries durable, and the earlier changes that those depend on."""
@@ -382,7 +384,7 @@ class Disk:
         for names, inode in self._root.walk():
             had_data = inode.size > 0
             if changes := self._revert_file(inode, names, keep_chance, create_rng):
-                emptied = _display_path(names) if had_data and not inode.size else ""
+                emptied = display_path(names) if had_data and not inode.size else ""
                 renamed = 0 if inode.replacing_rename in lost_numbers else inode.replacing_rename
                 lost += (
                     replace(each, emptied=emptied, ext4_rule="replace" if each.number < renamed else "")
@@ -412,7 +414,7 @@ class Disk:
         rearrange(self._data_dir, old, new)
 
 
-def _display_path(names: Names) -> str:
+def display_path(names: Names) -> str:
     return "/".join(names).encode(errors="replace").decode()
 
 

@@ -1,6 +1,6 @@
 """`NativeDisk`: the disk model for the native runtime, which reports the range of each write and the end of each sync.
 
-Only unsynced changes are in memory, so files can have any size.
+Only unsynced changes are in memory, so files can have any size. A mapped file is the exception (see `mappings`).
 
 Servers rely on more than POSIX promises. For example, etcd never syncs the directory in which it creates `member`.
 A *lenient* disk adds what ext4, XFS and btrfs have in common:
@@ -34,7 +34,8 @@ from cluster.user_systems.sim.disk.inodes import (
     list_displaced,
     tear_latest_write,
 )
-from cluster.user_systems.sim.disk.model import Disk, Entry, FileOperation, Target
+from cluster.user_systems.sim.disk.mappings import MAPPED_BYTES_MAX, SCRATCH_SUFFIX, STORE, MappedCopy
+from cluster.user_systems.sim.disk.model import Disk, Entry, FileOperation, Target, display_path
 from cluster.user_systems.sim.setup import FileChange
 
 # For writes, and again for removed files. It fits the old and the new contents of a 16 MiB log segment.
@@ -55,13 +56,21 @@ class _Sync(NamedTuple):
 
 
 class NativeDisk(Disk):
-    """A disk on which the present contents of the data directory are durable."""
+    """A disk on which the present contents of the data directory are durable.
 
-    def __init__(self, data_dir: Path, file_table: FileTable, *, is_lenient: bool = False) -> None:
+    Before each operation and each power loss, pass the results of `find_stores` to `finish`.
+    """
+
+    def __init__(
+        self, data_dir: Path, file_table: FileTable, *, is_lenient: bool = False, follows_mappings: bool = True
+    ) -> None:
         super().__init__(data_dir)
         self._root = _read_tree(str(data_dir))
         self._is_lenient = self._orders_relinks = is_lenient
         self._file_table = file_table
+        self._follows_mappings = follows_mappings
+        self._mapped: dict[Inode, MappedCopy] = {}
+        self._stores: dict[FileOperation, tuple[Inode, Pieces, Pieces]] = {}  # with the old and the new sectors
         self._failed: dict[Inode, FailedPages] = {}
         self.has_lost_failed_pages = False  # in the latest power loss
         self._syncs: dict[int, _Sync] = {}  # by thread
@@ -79,6 +88,8 @@ class NativeDisk(Disk):
                 self._begin_write(operation.call, operation.target)
             elif operation.call not in ("fsync", "sync"):
                 super().begin(operation)
+                if operation.call == "mmap":
+                    self._follow_mapping()
                 if operation.call in ("remove", "rename"):
                     self._copy_before_removal(is_tree=self.is_outside_move(operation))
         except PermissionError:
@@ -87,6 +98,9 @@ class NativeDisk(Disk):
             self._scan_path(self._names, None)
 
     def finish(self, operation: FileOperation, change: FileChange) -> None:
+        if operation.call == STORE:
+            self._finish_store(operation, change)
+            return
         self.can_tear = False
         inode = self._find(self._names)
         if operation.call in ("fsync", "sync"):
@@ -133,14 +147,20 @@ class NativeDisk(Disk):
         data, size = _read_sectors(path, target)
         if size != inode.size:
             self._pin(self._names)
+        elif inode in self._mapped and call == "write" and target.offset + target.length > size:
+            self._give_up_mapping(self._names)  # stores could change the appended data before `finish` reads it
         elif call == "truncate":
             self._old = _read_sparse(path, target.offset)
         else:
             self._old = {target.offset: data} if target.length <= UNSYNCED_BYTES_MAX else None
 
     def _finish_write(self, inode: Inode, target: Target, change: FileChange) -> None:
+        if inode in self._mapped and target.length:  # `find_stores` will find it
+            return
         data, size = _read_sectors(self._to_path(self._names), target)
         old, self._old = self._old, {}
+        if inode in self._mapped:
+            self._mapped[inode].truncate(size)
         if failed := self._failed.get(inode):
             failed.record_rewrite(target.offset, inode.size if size < inode.size else target.offset + target.length)
         if old is None:
@@ -151,10 +171,70 @@ class NativeDisk(Disk):
         undo, sectors = (old, {}) if size < inode.size else compare_sectors(old.get(target.offset, b""), data, start)
         if sectors or size != inode.size:
             appended = data[max(0, inode.size - start) :]
-            self._add_write(inode, Write(change, inode.size, size, sectors, appended, undo))
-            cost = _WRITE_OVERHEAD_BYTES + count_bytes(undo) + count_bytes(sectors) + len(appended)
-            self._unsynced[change] = inode.writes, cost
-            self._unsynced_bytes += cost
+            write = Write(change, inode.size, size, sectors, appended, undo)
+            self._add_write(inode, write)
+            self._count_unsynced(inode, write)
+
+    def _count_unsynced(self, inode: Inode, write: Write) -> None:
+        cost = _WRITE_OVERHEAD_BYTES + count_bytes(write.undo) + count_bytes(write.sectors) + len(write.appended)
+        self._unsynced[write.change] = inode.writes, cost
+        self._unsynced_bytes += cost
+
+    # ---- mapped files -----------------------------------------------------------------------------------------------
+
+    def _follow_mapping(self) -> None:
+        inode = self._find(self._names)
+        if not self._follows_mappings or inode is None or inode in self._mapped or inode.file_type != stat.S_IFREG:
+            return
+        if inode.is_pinned or self._names[-1].endswith(SCRATCH_SUFFIX):
+            return
+        if (pieces := self._read_mapped(self._names)) is not None:
+            present = set(self._root.list_tree())
+            self._mapped = {each: copy for each, copy in self._mapped.items() if each in present}
+            self._mapped[inode] = MappedCopy(pieces)
+            self._failed.pop(inode, None)
+
+    def _read_mapped(self, names: Names) -> Pieces | None:
+        pieces = _read_sparse(self._to_path(names), 0)
+        if pieces is not None and count_bytes(pieces) <= MAPPED_BYTES_MAX:
+            return pieces
+        self._give_up_mapping(names)
+        return None
+
+    def _give_up_mapping(self, names: Names) -> None:
+        self._pin(names)
+        self.untested_paths.add(display_path(names))
+
+    def find_stores(self, operation: FileOperation | None) -> list[FileOperation]:
+        """Return a write for each changed mapped file that an operation concerns. None concerns all files."""
+        if not self._mapped or (operation and operation.call not in ("fsync", "sync", "truncate", "remove", "rename")):
+            return []
+        start = self._locate(operation) if operation else ()
+        top = self._find(start)
+        for names, inode in list(top.walk(start)) if top else ():
+            if inode in self._mapped:
+                self._compare_mapped(names, inode)
+        return list(self._stores)
+
+    def _compare_mapped(self, names: Names, inode: Inode) -> None:
+        self._scan_path(names, None)
+        if inode.is_pinned or self._find(names) is not inode:
+            return
+        try:
+            pieces = self._read_mapped(names)
+        except PermissionError:
+            self._give_up_mapping(names)
+            return
+        if pieces is not None:
+            undo, sectors = self._mapped[inode].update(pieces)
+            if sectors:
+                self._stores[FileOperation(STORE, ("/".join(names),))] = inode, undo, sectors
+
+    def _finish_store(self, operation: FileOperation, change: FileChange) -> None:
+        inode, undo, sectors = self._stores.pop(operation)
+        write = Write(change, inode.size, inode.size, sectors, b"", undo)
+        inode.writes.append(write)
+        self._count_unsynced(inode, write)
 
     # ---- directories ------------------------------------------------------------------------------------------------
 
@@ -171,6 +251,8 @@ class NativeDisk(Disk):
                 inode.copy = copy or {}
 
     def _finish_relink(self, operation: FileOperation, previous: Inode | None, change: FileChange) -> None:
+        if operation.call == "mmap" and previous in self._mapped:
+            return
         if operation.call == "mmap" or (operation.call == "link" and previous and self.is_outside_move(operation)):
             self._pin(self._names)  # writes through a name outside the data directory are not reported either
             return
@@ -199,7 +281,8 @@ class NativeDisk(Disk):
         """Make durable the changes from before the start of a thread's latest sync, unless it has failed."""
         number, inode, entries = self._syncs.pop(thread)
         if result.errno:
-            if inode and inode.writes:
+            # The right response, storing the same data again, would be invisible in a mapping.
+            if inode and inode.writes and inode not in self._mapped:
                 self._failed.setdefault(inode, FailedPages()).record_failure(inode.writes, number, result)
             return
         if inode in self._failed:
@@ -247,6 +330,7 @@ class NativeDisk(Disk):
     def lose_power(self, keep_chance: float, create_rng: CreateRng) -> list[FileChange]:
         self.has_lost_failed_pages = False
         lost = super().lose_power(keep_chance, create_rng)
+        self._mapped.clear()
         self._failed.clear()
         self._unsynced.clear()
         self._unsynced_bytes = 0

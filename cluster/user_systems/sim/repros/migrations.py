@@ -30,6 +30,9 @@ _SWITCHES: Final = (
     "follows_requests",  # 13
     "spares_native_syncs",  # 15
     "heals_by_listed_id",  # 15
+    "follows_disk_closely",  # 15
+    "follows_certificates",  # 15
+    "reads_old_slots",  # 15
 )
 # The server files and their programs in 0.7.0, whose repros do not record what was shipped.
 _FIRST_SHIPPED: Final = (

@@ -9,6 +9,7 @@ from cluster.processes.state_dir import state_home
 from cluster.telemetry.event_types.reported_state import StateViolated
 from cluster.text.output_files import write_atomically
 from cluster.user_systems.sim.disk.machine import Machine, list_first
+from cluster.user_systems.sim.disk.mappings import MAPPED_BYTES_MAX
 from cluster.user_systems.sim.runtimes.base import Runtime
 
 FSYNC_NOTE: Final = "fsync"  # the key of a note that does not apply to a sweep in which another seed lost power
@@ -48,9 +49,13 @@ def list_disk_notes(runtime: Runtime, machines: Iterable[Machine], verbs: Contai
         return {FSYNC_NOTE: f"a crash keeps all written data, so fsync was not tested; add power to --faults{options}"}
     if runtime.untested_fsync_note:
         return {UNTESTED_POWER_NOTE: f"{runtime.untested_fsync_note}; {_USE_NATIVE}"}
-    paths = sorted({path for each in machines if each.disk for path in each.disk.pinned_paths})
+    disks = [each.disk for each in machines if each.disk]
+    if mapped := sorted({path for disk in disks for path in disk.untested_paths}):
+        reasons = f"over {MAPPED_BYTES_MAX >> 20} MiB, or appended to"
+        return {UNTESTED_POWER_NOTE: f"power loss left these mapped files intact ({reasons}): {list_first(mapped)}"}
+    paths = sorted({path for disk in disks for path in disk.pinned_paths})
     if not paths:
         return {}
     text = f"power loss left these files intact ({runtime.pinning_reasons}): {list_first(paths)}"
-    # The native runtime misses only what no runtime can follow, such as the index that SQLite maps beside its log.
+    # The native runtime spares only what needs no sync, such as SQLite's index, or what no runtime can follow.
     return {"pinned": text} if runtime.reports_byte_ranges else {UNTESTED_POWER_NOTE: f"{text}; {_USE_NATIVE}"}

@@ -65,6 +65,7 @@ class NodeProcess:
         machine: Follows those operations while the node waits, and can end a turn early. The caller must then `close`.
         simulates_directories: Have the shim order directory listings, and report writes outside `data_dir`.
         now_us: The virtual time at which the process starts.
+        earliest_s: A wall-clock time, in seconds, that must have passed by virtual time 0.
         watches: The name and the Python expression of each field that the shim reports.
         label: The node's name in error messages.
         busy_limit_s: How long one turn may compute or block. Time spent waiting for a CPU does not count.
@@ -84,6 +85,7 @@ class NodeProcess:
         simulates_directories: bool = True,
         machine: Machine | None = None,
         now_us: Micros = 0,
+        earliest_s: int = 0,
         watches: Sequence[tuple[str, str]] = (),
         busy_limit_s: float = BUSY_LIMIT_S,
         debugger: NodeDebugger | None = None,
@@ -104,7 +106,7 @@ class NodeProcess:
         self._reader = TurnReader(runtime, node, machine)
         self._machine = machine
         self._data_dir = data_dir
-        self._epoch_ns = _choose_epoch_ns(seed, node)
+        self._epoch_ns = _choose_epoch_ns(seed, node, earliest_s)
         stamp(data_dir, self._wall_clock_ns)
         disk_mode = "report" if machine is None else "wait"
         self.seed = int.from_bytes(hashlib.sha256(f"{seed} {node} {now_us}".encode()).digest()[:8])
@@ -119,6 +121,8 @@ class NodeProcess:
             "FAULTLINE_SKIPPED_STALLS": " ".join(f"{stall.at_us}:{stall.number}" for stall in skipped_stalls),
             "FAULTLINE_WATCHES": msgspec.json.encode(watches).decode() if watches else "",
         }
+        if machine is not None and machine.follows_mappings:
+            settings["FAULTLINE_MAPPINGS"] = "1"
         if debugger is not None:
             settings["FAULTLINE_STOP"] = debugger.build_request(node, now_us)
         self.pipes = PipedProcess(runtime, node, settings, fresh=fresh)
@@ -301,11 +305,11 @@ class NodeProcess:
         return error
 
 
-def _choose_epoch_ns(seed: int, node: str) -> int:
+def _choose_epoch_ns(seed: int, node: str, earliest_s: int) -> int:
     """Return the node's wall-clock time at virtual time 0.
 
     Many programs seed their random numbers with the time, so it differs between seeds and between nodes. Two nodes'
     clocks differ by less than any message takes, which keeps timestamps in causal order.
     """
     number = int(re.sub(r"\D", "", node) or 0) % NODES_MAX
-    return (_EPOCH_S + seed % 1_000_000) * 10**9 + number * _EPOCH_STEP_NS
+    return (max(_EPOCH_S, earliest_s) + seed % 1_000_000) * 10**9 + number * _EPOCH_STEP_NS

@@ -29,7 +29,7 @@ class NativeRuntime(Runtime, frozen=True):
     hang_causes = "it blocks, or runs a loop that cannot be preempted and needs a short sleep"
     shrinks_hangs = False  # each attempt would wait for the limit, and then for gdb
     stack_request = (signal.SIGUSR1, HANG_MARK)
-    pinning_reasons = "mapped, or changed indirectly"
+    pinning_reasons = "SQLite's index, or changed indirectly"
 
     def build_launch(self, node: str, settings: dict[str, str]) -> tuple[Sequence[str], dict[str, str]]:
         return build_launch(find_build(), self.command, node, settings, self.overrides, self.inherited)

@@ -112,6 +112,7 @@ def build_launch(
         "memory_bytes": _MEMORY_BYTES,
         "traps_cpuid": int(build.traps_cpuid),
         "disk_mode": ("", "report", "wait").index(variables.get("FAULTLINE_DISK", "")),
+        **({"reports_msync": 1} if "FAULTLINE_MAPPINGS" in variables else {}),
         "stall_percent": _STALL_PERCENT * int(variables.get("FAULTLINE_STALL_THREADS", 0)),
         "start": int(variables.get("FAULTLINE_NOW", 0)) * _US,
         "epoch": epoch_ns,

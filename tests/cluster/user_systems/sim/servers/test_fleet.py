@@ -129,9 +129,9 @@ def test_disk_faults_reach_synchronous_writes_and_excuse_an_exit(run, mode, seco
 
 
 def test_notes_name_the_data_that_power_cannot_lose(run):
-    mapped = "import mmap; file = open('{data}/table', 'w+b'); file.truncate(9); view = mmap.mmap(file.fileno(), 9);"
+    mapped = "import mmap; file = open('{data}/db-shm', 'w+b'); file.truncate(9); view = mmap.mmap(file.fileno(), 9);"
     outcome, _ = run(python_table("server.a", mapped + WAIT) + python_table("server.b", WAIT), "at 1 power all for 1s")
-    assert outcome.notes["pinned"].endswith(": table")
+    assert outcome.notes["pinned"].endswith(": db-shm")
     assert outcome.notes["unwritten"].startswith("b wrote nothing")
 
 

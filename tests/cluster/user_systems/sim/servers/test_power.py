@@ -7,8 +7,10 @@ import pytest
 from cluster.core.errors import EnvironmentFailed
 from cluster.failure_story.builder import build_failure_story
 from cluster.failure_story.records import StoryRecords
+from cluster.user_systems.sim.disk.mappings import MAPPED_BYTES_MAX
 from cluster.user_systems.sim.driver import run_program
 from cluster.user_systems.sim.plan import choose_setup
+from cluster.user_systems.sim.run.diagnostics import UNTESTED_POWER_NOTE
 from tests.cluster.user_systems.sim.servers.rig import fill_unique_name, open_sweep, python_table
 from tests.cluster.user_systems.sim.servers.test_fleet import WAIT, run  # noqa: F401
 from tests.programs import needs
@@ -37,12 +39,57 @@ SAVER = """
 
 
 @pytest.mark.parametrize(
-    ("response", "fails"), [("continue", True), ("os.pwrite(fd, b'value', 0)", False), ("raise", False)]
+    ("response", "fails"),
+    [
+        ("continue", True),
+        ("os.close(fd); os.open('.', 0); fd = os.open('state', os.O_WRONLY)", True),
+        ("os.pwrite(fd, b'value', 0)", False),
+        ("raise", False),
+    ],
 )
 def test_server_must_rewrite_or_exit_after_a_failed_sync(run, response, fails):
     outcome, _ = run(python_table("server.a", SAVER % response), "at 0 disk a fail for 2s", "at 4 power a for 1ms")
     assert bool(outcome.findings) == fails
     assert any("Linux does not retry the write" in text for text in outcome.crash_details) == fails
+
+
+def test_descriptor_that_was_open_during_a_failed_sync_can_still_save_the_data(run):
+    """Linux would report the failure to it too, and the server might then respond correctly."""
+    code = SAVER.replace("    while True:", "    other = os.open('state', os.O_WRONLY)\n    while True:") % "fd = other"
+    code = code.replace("time.sleep(0.2)", "time.sleep(2)")
+    outcome, _ = run(python_table("server.a", code), "at 0 disk a fail for 2s", "at 4 power a for 1ms")
+    assert (outcome.findings, outcome.lost_changes) == ((), ())
+
+
+MAPPER = """
+    import mmap
+    os.chdir('{data}')
+    if os.path.exists('saved'):
+        assert open('table', 'rb').read(5) == b'value'
+    time.sleep(1)
+    file = open('table', 'w+b')
+    file.write(b'x' * %d)
+    file.flush()
+    os.fsync(file)
+    view = mmap.mmap(file.fileno(), 0)
+    view[:5] = b'value'
+    %s
+    os.fsync(os.open('saved', os.O_CREAT))
+    time.sleep(1e6)
+"""
+
+
+@pytest.mark.parametrize(("sync", "verdict"), [("pass", "violation"), ("view.flush()", "pass")])
+def test_server_must_sync_its_mapped_file(run, monkeypatch, sync, verdict):
+    monkeypatch.setattr("cluster.user_systems.sim.disk.machine._KEEP_CHANCES", (0,))
+    outcome, _ = run(python_table("server.a", MAPPER % (100_000, sync)), "at 2 power a for 1ms")
+    assert outcome.verdict == verdict
+    assert [change.text for change in outcome.lost_changes] == (["mapped write table"] if sync == "pass" else [])
+
+
+def test_mapped_file_that_is_too_large_leaves_power_untested(run):
+    outcome, _ = run(python_table("server.a", MAPPER % (MAPPED_BYTES_MAX + 1, "pass")), "at 2 power a for 1ms")
+    assert outcome.notes[UNTESTED_POWER_NOTE].endswith(": table")
 
 
 @pytest.mark.parametrize(

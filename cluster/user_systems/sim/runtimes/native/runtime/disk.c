@@ -173,6 +173,16 @@ static void await_disk() {
     }
 }
 
+// Return whether the process has no other descriptor of a file. Linux would report a failed sync to each.
+static bool is_only_descriptor(int fd) {
+    struct stat file = {}, other = {};
+    if (KERNEL(fstat, fd, &file)) return false;
+    for (int each = 0; each < DESCRIPTORS_MAX; each++)
+        if (each != fd && !KERNEL(fstat, each, &other) && other.st_dev == file.st_dev && other.st_ino == file.st_ino)
+            return false;
+    return true;
+}
+
 // `target` is nullptr for a file that the simulator does not follow. The real call would only waste time.
 static long run_sync(const char *name, const Target *target) {
     if (target) {
@@ -184,8 +194,9 @@ static long run_sync(const char *name, const Target *target) {
     if (error) report_effect("fail");
     if (target && settings->disk_mode == DISK_AWAITED) {
         int fd = node->thread->call.arguments[0];
-        report("\"type\":\"synced\",\"number\":%ld,\"result\":[%ld,%ld,%ld,%ld]", node->thread - node->threads, error,
-               settings->first_id, (long)current_process()->id, (long)MAX(0, fd));
+        long is_only = error && is_only_descriptor(fd);
+        report("\"type\":\"synced\",\"number\":%ld,\"result\":[%ld,%ld,%ld,%ld,%ld]", node->thread - node->threads,
+               error, settings->first_id, (long)current_process()->id, (long)MAX(0, fd), is_only);
     }
     return is_call(SYS_sync) ? 0 : -error;  // sync cannot report an error
 }
@@ -314,18 +325,19 @@ static unsigned long take_address(const char **cursor) {
     return address;
 }
 
-typedef void MappingVisitor(const char *path, long inode);
+typedef void MappingVisitor(const char *path, long inode, bool is_writable);
 
-// Visit the file in a line of /proc/self/maps, "START-END rw-s OFFSET DEVICE INODE PATH", if the range can write to it.
+// Visit the file in a line of /proc/self/maps, "START-END rw-s OFFSET DEVICE INODE PATH", if the range shares it.
 static void visit_mapping(const char *line, unsigned long start, unsigned long end, MappingVisitor *visit) {
     if (take_address(&line) >= end) return;
-    if (take_address(&line) <= start || line[1] != 'w' || line[3] != 's') return;
+    if (take_address(&line) <= start || line[3] != 's') return;
+    bool is_writable = line[1] == 'w';
     for (int spaces = 0; spaces < 3; line++)
         spaces += *line == ' ';
     long inode = take_number(&line);
     while (*line == ' ')
         line++;
-    visit(line, inode);
+    visit(line, inode, is_writable);
 }
 
 static void visit_mappings(unsigned long address, size_t size, MappingVisitor *visit) {
@@ -341,9 +353,9 @@ static void visit_mappings(unsigned long address, size_t size, MappingVisitor *v
     KERNEL(close, fd);
 }
 
-static void report_mapping(const char *path, long inode) {
+static void report_mapping(const char *path, long inode, bool is_writable) {
     char place[PATH_MAX];
-    if (!to_place(place, path)) return;
+    if (!is_writable || !to_place(place, path)) return;
     begin_operation("mmap", &(Target){place, .unnamed_inode = is_removed(place) ? inode : 0});
     finish_operation();
 }
@@ -355,16 +367,24 @@ long emulate_mprotect(unsigned long address, size_t size, int protection) {
     return error;
 }
 
+// The mappings of the data directory's files in the range of the current msync, and the place of the last.
+static int synced_count;
+static char synced_place[PATH_MAX];
+
 // Stores to a mapping are invisible. POSIX lets them change the file's time as late as the next msync.
-static void record_stores(const char *path, long) {
-    record_change(AT_FDCWD, path, FILE_WRITTEN);
+static void record_stores(const char *path, long, bool is_writable) {
+    if (is_writable) record_change(AT_FDCWD, path, FILE_WRITTEN);
+    synced_count += to_place(synced_place, path);
 }
 
-// A file with a writable mapping never loses data. But a read-only mapping can sync ordinary writes, to a file that
-// is unknown here.
+// This syncs the whole file, or every file if it is unclear which. Syncing too much never invents a loss.
 long emulate_msync(void *address, size_t size, int flags) {
     long error = KERNEL(msync, address, size, flags == MS_SYNC ? MS_ASYNC : flags);  // only to check the arguments
+    synced_count = 0;
     if (!error) visit_mappings((unsigned long)address, size, record_stores);
     if (error || !(flags & MS_SYNC)) return error;
-    return node->has_read_only_mapping ? emulate_sync() : run_sync("fsync", nullptr);
+    if (node->has_read_only_mapping) return emulate_sync();
+    if (!synced_count || !settings->reports_msync) return run_sync("fsync", nullptr);
+    if (synced_count > 1 || is_removed(synced_place)) return emulate_sync();
+    return run_sync("fsync", &(Target){.place = synced_place});
 }

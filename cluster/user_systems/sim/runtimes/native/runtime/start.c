@@ -21,6 +21,7 @@ static const struct {
     SETTING(disk_hangs),
     SETTING(disk_fails),
     SETTING(disk_is_full),
+    SETTING(reports_msync),
     SETTING(user_id),
     SETTING(stall_percent),
     SETTING(stalls_max),

@@ -292,6 +292,7 @@ typedef struct {
     long disk_hangs;
     long disk_fails;
     long disk_is_full;
+    long reports_msync;
     long user_id;
     long stall_percent;
     long stalls_max;

@@ -57,6 +57,7 @@ class Node:
         return output
 
     def lose_power(self, keep_chance=0, seed=0):
+        self.machine.record_stores()
         self.machine.disk.lose_power(keep_chance, lambda change: SeededRng(seed, change.number))
         return read_files(self.folder)
 
@@ -109,7 +110,6 @@ def test_power_loss_undoes_exactly_the_unsynced_calls(node, tmp_path, script):
 @pytest.mark.parametrize(
     "script",
     [
-        f"write(fd, b'x'); {MAP}; libc.mprotect(view, 3, 3); memmove(view, b'new', 3)",
         "write(fd, b'x'); link('a', '../outside'); write(create('../outside'), b'new')",
         "symlink('a', 'b'); write(fd, b'longer'); write(create('b', O_TRUNC), b'new')",
     ],
@@ -118,6 +118,34 @@ def test_file_that_cannot_be_followed_stays_intact(node, script):
     with node.running():
         node.run(*script.split("; "))
     assert (node.lose_power(), node.machine.disk.pinned_paths) == ({"a": b"new"}, {"a"})
+
+
+WRITABLE = "bool(view := c_void_p(libc.mmap(None, 3, 3, 1, fd, 0)))"
+STORE = "bool(memmove(view, b'new', 3))"
+MSYNC = "libc.msync(view, 3, 4)"
+
+
+@pytest.mark.parametrize(
+    ("script", "survivors"),
+    [
+        (f"{WRITABLE}; {STORE}", {"a": b"old"}),
+        (f"{WRITABLE}; {STORE}; libc.msync(view, 3, 1); libc.munmap(view, 3)", {"a": b"old"}),
+        (f"{WRITABLE}; {STORE}; {MSYNC}; memmove(view, b'x', 1)", {"a": b"new"}),
+        (f"{WRITABLE}; {STORE}; libc.munmap(view, 3); fsync(fd)", {"a": b"new"}),
+        (f"{WRITABLE}; {STORE}; sync()", {"a": b"new"}),
+        (f"{WRITABLE}; {STORE}; libc.mprotect(view, 3, 1); {MSYNC}", {"a": b"new"}),
+        (f"write(fd, b'x'); {MAP}; libc.mprotect(view, 3, 3); {STORE}", {"a": b"old"}),
+        (f"{WRITABLE}; {NEW}; {MSYNC}; pwrite(fd, b'x', 1)", {"a": b"new"}),
+        (f"{WRITABLE}; {STORE}; ftruncate(fd, 1); ftruncate(fd, 70_000); memmove(view, b'xyz', 3)", {"a": b"old"}),
+        (f"{WRITABLE}; ftruncate(fd, 1); ftruncate(fd, 3); {MSYNC}; {STORE}", {"a": b"o\0\0"}),
+        (f"{WRITABLE}; {STORE}; remove('a')", {"a": b"old"}),
+        (f"{WRITABLE}; {STORE}; rename('a', 'b'); {MSYNC}", {"b": b"new"}),
+    ],
+)
+def test_power_loss_undoes_the_unsynced_stores_to_a_mapping(node, script, survivors):
+    with node.running(**TIMED):
+        node.run(*script.split("; "))
+    assert (node.lose_power(), node.machine.disk.pinned_paths) == (survivors, set())
 
 
 def test_file_that_another_program_removed_is_forgotten(node):
