@@ -21,6 +21,7 @@ from cluster.user_systems.sim.runtimes.native.launch import ServerRuntime
 from cluster.user_systems.sim.runtimes.native.settings import choose_uptime_ns
 from cluster.user_systems.sim.runtimes.process import NodeProcess
 from cluster.user_systems.sim.runtimes.turns import NodeDebugger, NodeExited, Turn
+from cluster.user_systems.sim.servers.certificates import find_latest_issue_s
 from cluster.user_systems.sim.servers.networking.host import Host
 from cluster.user_systems.sim.servers.networking.network import Network
 from cluster.user_systems.sim.servers.networking.wires import OBSERVER
@@ -36,6 +37,7 @@ _SEPARATE_LOG: Final = 2  # as in runtime/transfers.c
 # From a fast SSD to a cloud volume. An early acknowledgement shows only if the sync takes longer than the response.
 _SYNC_TIMES_US: Final = (1 * MS, 2 * MS, 5 * MS, 10 * MS)
 _BOOT_TIMES_NS: Final = (30 * 10**9, 90 * 10**9)  # from the kernel's start to a server's
+_CERTIFICATE_AGE_S: Final = 3_600  # so that a clock fault does not make one invalid
 _START_GAPS_US: Final = (2 * MS, 6 * MS)  # about as when a script starts one server after another
 
 
@@ -113,12 +115,18 @@ class Programs:
             "logs_stdout": 1,
             "batch_time_max": SECOND * NANOS_PER_US,  # a server reads the clock without a trap
         }
+        self._earliest_s = self._find_earliest_s() if setup.follows_certificates else 0
         self._uptimes_ns: dict[str, int] = {}
         self._last_start_us: Micros = -1
         self.start_count = 0
         self.expects_hang = False  # in the next turn
         self._debugger = debugger
         self._log_setup_step = log_setup_step
+
+    def _find_earliest_s(self) -> int:
+        programs = (*self._sandbox.programs.values(), *self._sandbox.checks)
+        dates = (find_latest_issue_s(each, self._sandbox.to_real_path(each.cwd) or self._cwd) for each in programs)
+        return max(dates) + _CERTIFICATE_AGE_S
 
     def start(
         self,
@@ -154,6 +162,7 @@ class Programs:
             skipped_stalls=[stall for stall in self._setup.skipped_stalls if stall.node == name],
             data_dir=str(self._sandbox.root / name) if server else "",
             machine=disk,
+            earliest_s=self._earliest_s,
             busy_limit_s=_BUSY_LIMIT_S,
             debugger=self._debugger,
             label=server.name if server else name,
