@@ -32,6 +32,7 @@ class DurabilityCheck:
         self._names = names
         self._writes: dict[str, HistoryLine] = {}  # the newest acknowledgements, by key
         self._requests: dict[str, int] = {}  # the ID of each write's request, which only a simulation has
+        self._has_dropped = False
         self._verified: set[str] = set()
         self._found: set[str] = set()
         self._missed_by: dict[str, NodeId] = {}  # a server on which a read missed the write, by key
@@ -45,6 +46,7 @@ class DurabilityCheck:
             self._writes[line.key] = line
             if len(self._writes) > SLOTS_MAX:
                 del self._writes[next(iter(self._writes))]
+                self._has_dropped = True
         elif (write := self._writes.get(line.key)) is not None:
             self._verified.add(line.key)
             if line.value == write.value:
@@ -79,7 +81,7 @@ class DurabilityCheck:
         if checked < len(self._writes):
             unread = len(self._writes) - checked
             return CheckStatus(UNKNOWN, checked, f"{unread} of {len(self._writes)} writes could not be read back")
-        return CheckStatus(OK, checked, f"all {checked} present")
+        return CheckStatus(OK, checked, f"{'the last' if self._has_dropped else 'all'} {checked} present")
 
     def _describe_losses(self, node: NodeId, count: int) -> str:
         times_s = [write.at_us / SECOND for write in self._list_lost() if write.node == node]

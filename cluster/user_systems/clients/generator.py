@@ -138,7 +138,8 @@ class FinalReads:
         operation = next(self._rounds[reader], None)
         if operation is None:
             self._succeeded.append(reader.node)
-        if operation is None or self._clock.lab_us > self._deadline_us + _ROUND_GRACE_US:
+        grace_us = _ROUND_GRACE_US * self._workload.final_batches
+        if operation is None or self._clock.lab_us > self._deadline_us + grace_us:
             del self._rounds[reader]
         else:
             self._clients.invoke(reader, operation, partial(self._handle_result, reader), is_final=True)

@@ -63,6 +63,11 @@ class Workload:
     def timeout_us(self) -> Micros:
         return 5 * SECOND
 
+    @property
+    def final_batches(self) -> int:
+        """How many times the usual time a round of final reads may take."""
+        return 1
+
     def setup_request(self) -> Body | None:
         """Return the request that each node must acknowledge after `init`, if any."""
         return None

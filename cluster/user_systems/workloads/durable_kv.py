@@ -5,7 +5,8 @@ before the next write. This workload also writes *slots*: keys that are written 
 A slot that none of them returns is read again for a few seconds, because its write may only be late.
 """
 
-from collections import deque
+import math
+from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
 from itertools import chain
 from typing import Any, Final
@@ -18,7 +19,8 @@ from cluster.user_systems.protocol.outbox import Clock
 from cluster.user_systems.workloads.base import Client, Operation, take_field
 from cluster.user_systems.workloads.lin_kv import LinKv, build_read, build_write
 
-SLOTS_MAX: Final = 2_000  # the final reads cover this many of the newest acknowledged slots
+SLOTS_MAX: Final = 200_000  # bounds the memory; a run needs over five hours to write so many
+RECENT_SLOTS: Final = 2_000  # every round of final reads covers these, but a server is asked only once for an older one
 # An operation is a slot write with this probability, but there is at most one slot write per `_SLOT_INTERVAL_US`.
 _SLOT_WRITE_RATIO = 0.3
 _SLOT_INTERVAL_US: Micros = 100 * MS
@@ -32,8 +34,17 @@ class DurableKv(LinKv):
         self._slot_due_us: Micros = 0
         self._acknowledged: deque[str] = deque(maxlen=SLOTS_MAX)
         self._returned: set[str] = set()
+        self._answered: defaultdict[NodeId, set[str]] = defaultdict(set)
         self._reread_us: Micros | None = None
         self.may_reread = True
+
+    def forget_old_slots(self) -> None:
+        """Read back only the recent slots, so that an older repro gives its stored run."""
+        self._acknowledged = deque(maxlen=RECENT_SLOTS)
+
+    @property
+    def final_batches(self) -> int:
+        return max(1, math.ceil(len(self._acknowledged) / RECENT_SLOTS))
 
     @property
     def is_slot_due(self) -> bool:
@@ -51,6 +62,7 @@ class DurableKv(LinKv):
             return super().complete(client, operation, response)
         if operation.is_read:
             value = take_field(response, "value")
+            self._answered[client.node].add(operation.key)
             if operation.key == f"{SINGLE_WRITER_KEY_PREFIX}{value}":
                 self._returned.add(operation.key)
             return (value,)
@@ -59,10 +71,13 @@ class DurableKv(LinKv):
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
         slots = [key for key in self._acknowledged if self._reread_us is None or key not in self._returned]
-        if self._reread_us is not None:
+        if self._reread_us is None:
+            unread = [key for key in slots[:-RECENT_SLOTS] if key not in self._answered[client.node]]
+            slots = slots[-RECENT_SLOTS:] + unread
+        elif self._clock.lab_us < self._reread_us:
             # Thousands can be missing. Until the last round, the newest is enough to show how late they are.
-            if self._clock.lab_us < self._reread_us:
-                return map(build_read, slots[-1:])
+            return map(build_read, slots[-1:])
+        else:
             self.may_reread = False
         return chain(super().final_operations(client), map(build_read, slots))
 
