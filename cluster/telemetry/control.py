@@ -24,6 +24,7 @@ from cluster.telemetry.view import ClusterView
 
 # ---- first frame of a connection ----------------------------------------------------------------------------------
 
+SCRIPT_CLIENT = "script"  # the name under which a headless run of `own` sends its script
 PYTHON_CLIENT = "python"  # the name under which the Python API attaches
 DRILL_CLIENT = "drill"  # the name under which a drill attaches to its lab
 

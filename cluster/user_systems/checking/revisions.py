@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 from cluster.check.violation import OK, VIOLATED, CheckStatus
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.server_file.model import Server
+from cluster.telemetry.control import SCRIPT_CLIENT
 from cluster.telemetry.event_types.run_results import CitedOperation
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, ProcessChanged
@@ -45,6 +46,7 @@ class RevisionCheck:
         self._servers = {each.node: each for each in servers if each.client and each.client.kind == "etcd"}
         self._is_simulated = is_simulated
         self._down: set[NodeId] = set()
+        self._planned: dict[int, tuple[NodeId, ...]] = {}  # the targets of the crashes that no person ends, by ID
         self._restores: set[int] = set()  # the IDs of the running actions that may replace data
         self._since_us: Micros = 0
         self._recent = deque[_Response](maxlen=_RECENT_MAX)
@@ -65,6 +67,10 @@ class RevisionCheck:
                 self._forget(at_us)
             case FaultBegan(kind="action") if self._may_restore(event):
                 self._restores.add(event.id)
+            case FaultBegan(kind="crash" | "stop") if event.until_us or event.by == SCRIPT_CLIENT:
+                self._planned[event.id] = event.targets
+            case FaultEnded() if event.id in self._planned:
+                del self._planned[event.id]
             case FaultEnded() if event.id in self._restores:
                 self._restores.remove(event.id)
                 self._forget(at_us)
@@ -72,8 +78,13 @@ class RevisionCheck:
                 self._down.discard(event.node)
             case ProcessChanged():
                 self._down.add(event.node)
-                if not self._is_simulated and self._down >= self._servers.keys():  # the user may restore from a shell
+                if not self._is_simulated and self._may_restore_by_hand():
                     self._forget(at_us)
+
+    def _may_restore_by_hand(self) -> bool:
+        """Return whether all members stay down until the user restarts them, perhaps from a backup."""
+        planned = {node for targets in self._planned.values() for node in targets}
+        return self._down - planned >= self._servers.keys()
 
     def _may_restore(self, event: FaultBegan) -> bool:
         [node] = event.targets

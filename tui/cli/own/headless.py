@@ -14,6 +14,7 @@ from cluster.lab.session.driver import LabDriver
 from cluster.lab.session.live import LiveSession
 from cluster.reports.user_node_report import UserNodeReport, derive_user_node_verdict
 from cluster.scripts.results import ScriptResults
+from cluster.telemetry.control import SCRIPT_CLIENT
 from cluster.telemetry.event_types.messages import MESSAGE_DELIVERED, MessagesLogged
 from cluster.telemetry.event_types.traffic import (
     PHASE_FAILED,
@@ -102,7 +103,7 @@ async def run_once(spec: LabSpec, steps: Steps, duration_us: Micros, output: Out
     """Start a lab, run it to its end, and close it."""
     interrupt = asyncio.Event()
     stop_on_signals(interrupt)
-    session = await LiveSession.open(spec)
+    session = await LiveSession.open(spec, SCRIPT_CLIENT)
     run = OwnRun(session, steps, output)
     assert spec.user_nodes is not None
     kind = kind_of(spec.user_nodes.servers, spec.user_nodes.command, os.environ)

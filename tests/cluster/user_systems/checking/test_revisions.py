@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.server_file.model import Action, Client, Server
+from cluster.telemetry.control import SCRIPT_CLIENT
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.history.history_line import HistoryLine, Revisions
 from cluster.user_systems.checking.revisions import RevisionCheck
@@ -26,6 +27,10 @@ def write(value, revision, **fields):
 
 def overlap(first, second):
     return [first[0], *second, first[1]]
+
+
+def crash(until_us=0, by="alice"):
+    return [FaultBegan(0, 1, "crash", "crash n1", "crash all", ("n1",), until_us, by), DOWN]
 
 
 def fault(text):
@@ -86,6 +91,10 @@ def test_correct_cluster_passes(items):
         (fault("action damage n1"), {}, True),
         ([DOWN, *fault("action plain n1")], {}, True),
         ([DOWN], {"is_simulated": False}, True),
+        (crash(), {"is_simulated": False}, True),
+        ([*crash(until_us=5), FaultEnded(0, 1, "done", ""), DOWN], {"is_simulated": False}, True),
+        (crash(until_us=5), {"is_simulated": False}, False),
+        (crash(by=SCRIPT_CLIENT), {"is_simulated": False}, False),
         ([ERROR], {"attached_port": 1}, True),
         ([DOWN, ERROR, *fault("action maintain n1")], {}, False),
         (fault("action plain n1"), {}, False),
