@@ -166,6 +166,12 @@ def _list_possible(kinds: Sequence[str], nodes: Sequence[NodeId]) -> list[str]:
     return [kind for kind in kinds if len(nodes) > 1 or kind in _MACHINE_KINDS]
 
 
+def list_possible_faults(plan: SweepPlan) -> list[str]:
+    """Return the kinds of fault that `--faults` could have chosen."""
+    kinds = _list_possible(list_random_kinds(kind_of(plan.options.servers).lab_kind), plan.nodes)
+    return [kind for kind in kinds if not (plan.options.is_ordered and kind in UNORDERED_FAULTS)]
+
+
 def _parse_faults(text: str, options: UserNodeOptions, nodes: Sequence[NodeId]) -> tuple[str, ...]:
     possible = _list_possible(SERVER_KINDS, nodes) if options.servers else FAULT_KINDS
     every_kind = [kind for kind in possible if not (options.is_ordered and kind in UNORDERED_FAULTS)]

@@ -21,6 +21,7 @@ from cluster.text.durations import format_duration
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count, pluralize
 from cluster.text.plaintext import mask_controls
+from cluster.user_systems.sim.plan import list_possible_faults
 from cluster.user_systems.sim.run.outcome import DEAD_THREAD_NOTE, Extension, ProgramOutcome
 from cluster.user_systems.sim.search.determinism import Divergence
 from cluster.user_systems.sim.search.report import INCONCLUSIVE, ProgramReport, Replay, format_faults
@@ -58,7 +59,7 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
     rows = _replay_rows(replay, is_checked=is_sweep or bool(totals.violations)) if replay else []
     if is_sweep and totals.seed_count:
         rows += _summary_rows(totals, has_messages=kind.has_messages, is_adaptive=report.plan.is_adaptive)
-        rows += coverage_rows(report) + _known_rows(report)
+        rows += _untried_rows(report) + coverage_rows(report) + _known_rows(report)
     if (kind.servers or totals.seed_count == 1) and not report.coverage:  # overlapping faults must cause outages
         rows += [("unserved", f"seed {totals.outage_seed}: {each.describe()}") for each in totals.worst_outages]
     if totals.state_checks:
@@ -219,6 +220,7 @@ def _pass_rows(report: ProgramReport) -> list[Row]:
         headline = f"The failure was {_describe_recheck(report.replay, totals)}"
     rows = [("PASS", f"{headline}.")]
     rows += _brief_summary_rows(report)
+    rows += _untried_rows(report)
     if totals.worst_outages and (report.plan.options.servers or totals.seed_count == 1) and not report.coverage:
         outage = max(totals.worst_outages, key=lambda each: each.ended_us - each.began_us)
         length = format_duration(outage.ended_us - outage.began_us)
@@ -227,6 +229,16 @@ def _pass_rows(report: ProgramReport) -> list[Row]:
             ("unserved", f"seed {totals.outage_seed}: no {outage.operation} succeeded for {length}, during {faults}")
         )
     return rows + _state_check_rows([*kind_of(report.plan.options.servers).checks, *totals.state_checks])
+
+
+def _untried_rows(report: ProgramReport) -> list[Row]:
+    """Name the kinds of fault about which a pass says nothing. A script's author has chosen the faults."""
+    plan = report.plan
+    reported = plan.fault_kinds if plan.exploration else ()  # by its coverage
+    kinds = [kind for kind in list_possible_faults(plan) if not report.totals.faults[kind] and kind not in reported]
+    if not kinds or plan.script or report.replay or report.verdict.code != GOOD:
+        return []
+    return [("not tried", f"{', '.join(kinds)} (see --faults)")]
 
 
 def _describe_work(outcome: ProgramOutcome) -> str:

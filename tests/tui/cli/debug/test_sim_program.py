@@ -165,6 +165,12 @@ def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim, monkeypat
     assert (code, "a client that does not exist" in err) == (2, True)
 
 
+def test_pass_names_the_faults_that_were_not_tried(sim):
+    code, out, _ = sim(*NODE, *SMALL, "--seeds", "0..0")
+    untried = next(line for line in out.splitlines() if line.startswith("not tried"))
+    assert (code, "crash" in untried, "power" in untried, "partition" in untried) == (0, True, True, False)
+
+
 def test_repro_that_a_changed_simulator_misses_is_searched_for_and_never_passes(sim):
     _, out, _ = sim(*NODE, "no retry", *SMALL, "--seeds", "0..0", "--no-shrink", "--json")
     (failure,) = json.loads(out)["violations"]
