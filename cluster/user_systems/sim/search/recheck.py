@@ -107,6 +107,8 @@ def _confirm_fix(program: Program, repro: ProgramRepro, sweep: Sweep, has_given_
         if name := next((each for each in names if each in failed and not report.totals.faults[each]), ""):
             reason = f"the repro's action {name} never succeeded, so the fix is untested; repair the action"
             report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
+    if report.totals.is_late:  # `--explore` must not make the test shorter than the original sweep
+        needed = max(needed, last - first + 1)
     if report.verdict.code is ExitCode.PASS and report.totals.seed_count < needed:
         advice = "omit --explore" if report.totals.is_late else f"use --seeds {first}..{first + needed - 1}"
         reason = f"{rarity}, so a fix must pass {needed:,} seeds, not {report.totals.seed_count:,}; {advice}"

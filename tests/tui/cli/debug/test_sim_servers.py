@@ -182,7 +182,7 @@ def test_repro_has_hashes_but_no_secret(repro):
 
 def test_changed_parameter_is_a_fix(repro, sim):
     report = sim("--repro", repro, "cache.toml", "--param", "fsync=always", *PASSWORD)
-    assert (report["exit_code"], report["seeds"]) == (0, 4)
+    assert (report["exit_code"], report["seeds"]) == (0, 19)  # its only seed had failed
     assert report["replay"]["difference"] == "--param fsync has changed"
 
 
