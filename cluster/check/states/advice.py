@@ -10,6 +10,7 @@ from cluster.text.phrases import join_words
 
 _RAFT_ROLES: Final = frozenset(("", "leader", "follower", "precandidate", "candidate", "learner"))
 _ROLES_MAX: Final = 8
+TORN_LINE: Final = "state line"  # the code of the warning about a malformed line
 
 
 class Doubt(NamedTuple):
@@ -24,7 +25,7 @@ class Doubt(NamedTuple):
 
 # By the code of a warning that a change of state is missing from the checks. The warning itself gives the details.
 DAMAGE: Final = {
-    "state line": Doubt(
+    TORN_LINE: Doubt(
         "is a torn or malformed state line",
         "print each state line with a single write, so that other output cannot split it",
     ),

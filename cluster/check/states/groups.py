@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from cluster.check.states.advice import Doubt, ReportAdvice
+from cluster.check.states.advice import TORN_LINE, Doubt, ReportAdvice
 from cluster.check.states.fields import DOCUMENTED_FIELDS
 from cluster.check.states.lines import find_update, parse_update
 from cluster.check.states.log import InvalidState
@@ -206,7 +206,7 @@ class GroupReader:
             # A run that was killed in the middle of a line can precede the next.
             self.runner.read_line(strip_colors(line), at_us)
             warning = f"ignored a malformed faultline-state line: {error}"
-            return Reading(ignored=Ignored.MALFORMED, warnings={"state line": warning})
+            return Reading(ignored=Ignored.MALFORMED, warnings={TORN_LINE: warning})
         self._sorter.doubt = None
         reading = self._read_update(update, at_us, upcoming)
         reading.doubt = self._sorter.doubt

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from cluster.check.states.advice import DAMAGE, Doubt, ReportAdvice
+from cluster.check.states.advice import DAMAGE, TORN_LINE, Doubt, ReportAdvice
 from cluster.check.states.custom import CONFIRM_US, KEY_REMEDY, CustomInvariant
 from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState
 from cluster.check.states.groups import Reading, Tally
@@ -176,7 +176,7 @@ class NodeStates:
             update = parse_update(text)
         except InvalidState as error:
             self._malformed_line = f"ignored a malformed faultline-state line: {error}"
-            self._warn(node, "state line", self._malformed_line)
+            self._warn(node, TORN_LINE, self._malformed_line)
             if is_real_time:
                 self.tracker.begin_line(node, DOCUMENTED_FIELDS, self._clock.machine_us)
             self._forget_all(node)
@@ -245,7 +245,7 @@ class NodeStates:
         if code not in DAMAGE:
             return
         doubt = Doubt(f"a line of {node} {DAMAGE[code].problem}", DAMAGE[code].remedy)
-        if code == "state line":
+        if code == TORN_LINE:
             self._processes[node].torn_line = doubt
         else:
             self._doubt = self._doubt or doubt
