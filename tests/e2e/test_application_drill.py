@@ -51,8 +51,62 @@ def test_shop_is_repaired_at_the_console_and_its_own_bug_costs_nothing(runtime):
     order = finding["evidence"].split()[1]
     assert sum(order in line for line in finding["story"]) >= 2
     assert (drill["format"], servers["is_cause_gone"], servers["leftovers"]) == (12, True, [])
+    assert (servers["harms"], servers["harm_doubts"]) == ([], [])
     assert not {"cluster_damaged", "data_loss"} & {each["code"] for each in drill["score"]["deductions"]}
     assert os.listdir(runtime / "faultline") == []
+
+
+def run_script(runtime, monkeypatch, capsys, arguments, commands):
+    """Return the exit code and the `servers` of the result. The diagnosis is right if the cause is a firewall rule."""
+    monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
+    script = runtime / "script.txt"
+    script.write_text("".join(f"at 0 shell {command}\n" for command in commands) + "at 0 diagnose rejects the\n")
+    code = run(["drill", *arguments, "--level", "1", "--script", str(script), "--pace", "responsive", "--json"])
+    output = capsys.readouterr()
+    assert output.out, output.err
+    return code, json.loads(output.out)["log"]["servers"]
+
+
+UNBLOCK = "firewall delete $(firewall | awk '/REJECT/ { print $1; exit }')"
+
+
+def test_shop_without_its_database_does_not_pass(runtime, monkeypatch, capsys):
+    commands = ("rm data/payments/charges.db; restart payments", UNBLOCK)
+    code, servers = run_script(runtime, monkeypatch, capsys, (SHOP, "--cause", "rejected_route"), commands)
+    (doubt,) = servers["harm_doubts"]
+    assert code == 3
+    assert doubt.startswith(f"the files of payments may have changed after “{commands[0]}”")
+
+
+# As in BullMQ, Lua scripts add and remove the jobs, so the requests do not show which ones should be left.
+SCRIPTED_QUEUE = """
+[server.redis]
+preset = "redis"
+extra_args = ["--appendonly", "%s"]
+
+[setup.jobs]
+depends_on = ["redis"]
+command = ["sh", "-c", "redis-cli -u {redis.url} RPUSH wait $(seq 30)"]
+
+[server.shop]
+driver = true
+depends_on = ["jobs"]
+command = ["bash", "-c", '''
+while sleep 0.2; do
+  redis-cli -u {redis.url} EVAL "redis.call('RPUSH', KEYS[1], 'c'); redis.call('LPOP', KEYS[1])" 1 wait
+done''']
+"""
+
+
+@needs("redis-server", "redis-cli")
+@pytest.mark.parametrize("has_aof", [True, pytest.param(False, marks=pytest.mark.slow)])
+def test_restart_of_redis_is_harmless_only_if_it_logs_its_writes(runtime, monkeypatch, capsys, has_aof):
+    path = runtime / "queue.toml"
+    path.write_text(SCRIPTED_QUEUE % ("yes" if has_aof else "no"))
+    arguments = (str(path), "--cause", "rejected_route")
+    code, servers = run_script(runtime, monkeypatch, capsys, arguments, ("restart redis", UNBLOCK))
+    assert (code == 0, not servers["harm_doubts"]) == (has_aof, has_aof)
 
 
 RELAY = """
@@ -127,6 +181,7 @@ def test_each_bad_release_lasts_until_it_is_rolled_back(runtime, monkeypatch, ca
     assert servers["is_cause_gone"]
     charged = [each["text"] for each in servers["leftovers"] if each.get("is_charged")]
     assert charged == ["bank 7 was innocent, and is still rolled back"]
+    assert (servers["harms"], servers["harm_doubts"]) == ([], []), "no program has any file"
     assert "proxy answered POST /orders with 500 while web 2 ran" in servers["application"]["simulated"]
     assert "Zq81xT7pLm42vB" not in output.out + output.err
 

@@ -9,9 +9,13 @@ from typing import Literal, NamedTuple, Protocol
 from msgspec.structs import replace
 
 from cluster.text.escaping import escape_line
+from cluster.text.phrases import join_words
 from scenarios.drill.engine.journal import Journal
+from scenarios.drill.model.action_records import ActionRecord
 from scenarios.drill.model.server_outcome import Inspection, Leftover, ServerOutcome, TrialResult
+from scenarios.drill.report.debrief.harms import name_suspects
 from scenarios.drill.servers.comparison.recorder import Report
+from scenarios.drill.servers.harms.reach import find_file_edits, list_edits
 from scenarios.drill.servers.harms.recorder import Findings
 from scenarios.drill.servers.harms.search import HarmReport, search_for_harm
 from scenarios.drill.servers.harms.verdict import Reference
@@ -72,6 +76,7 @@ class FinalChecks:
         self._is_cause_gone: bool | None = None
         self._findings: Findings | None = None
         self._harm_report: HarmReport | None = None
+        self._file_doubt = ""
         self._own_failure = ""
 
     async def run(self, incident: Incident, host_stalls: Sequence[Period], *, inspects: bool) -> None:
@@ -83,9 +88,9 @@ class FinalChecks:
             async with asyncio.TaskGroup() as tasks:
                 inventories = tasks.create_task(incident.harm_recorder.take())
                 self._leftovers = await self._find_leftovers(incident, host_stalls)
-            self._findings = await incident.harm_recorder.compare(inventories.result())
-            if not any(record.can_change_servers for record in self._journal.actions):
-                self._findings = self._findings._replace(losses={}, rights=set())  # they cannot be the trainee's
+            findings = await incident.harm_recorder.compare(inventories.result())
+            self._findings = self._drop_unreachable(findings, incident)
+            self._file_doubt = self._describe_file_edits(incident)
         self._cause_check = await incident.check_cause()
         needs_trial = incident.drill.cause.trial is not None and not self._cause_check.exit_code
         if not needs_trial:
@@ -101,6 +106,39 @@ class FinalChecks:
             is_repaired = self._journal.recovered and bool(self._is_cause_gone)
             self._inspection = await self._traffic.run_last_test(self._inspection, self.steps, is_repaired=is_repaired)
 
+    def _list_commands(self) -> list[ActionRecord]:
+        return [record for record in self._journal.actions if record.can_change_servers]
+
+    def _drop_unreachable(self, findings: Findings, incident: Incident) -> Findings:
+        """Leave out what none of the trainee's commands can have done, such as the jobs that a Lua script removes."""
+        commands = self._list_commands()
+        if not commands:
+            return findings._replace(losses={}, rights=set())
+        # In a replicated cluster, a restart can lose data through a failover.
+        has_failover = incident.drill.baseline is None or any(each.role for each in incident.drill.servers.servers)
+        if has_failover or any(map(list_edits, commands)):
+            return findings
+        recorder = incident.harm_recorder
+        losses = {key: loss for key, loss in findings.losses.items() if not recorder.survives_restart(store=key[0])}
+        return findings._replace(losses=losses)
+
+    def _describe_file_edits(self, incident: Incident) -> str:
+        """Say which command may have changed data that no inventory covers, or return ""."""
+        drill = incident.drill
+        owners = incident.find_unread_programs()
+        if not owners or drill.file.health.keys() - set(drill.cause.waives):  # the team's checks then judge the data
+            return ""
+        repairs = {" ".join(command.split()) for command in (*drill.cause.repair, *drill.cause.other_repair)}
+        commands = [record for record in self._list_commands() if record.action.argument not in repairs]
+        others = {server.name for server in drill.servers.servers} - owners
+        edits = find_file_edits(commands, others, incident.harm_recorder.clients)
+        if not edits:
+            return ""
+        return (
+            f"the files of {join_words(sorted(owners))} may have changed {name_suspects(edits)}; "
+            "faultline cannot read them, but a health check in a causes file can"
+        )
+
     async def consult_control(self, incident: Incident, ready_s: float) -> None:
         """Decide what is the trainee's doing. `ready_s` is when the drill's servers were ready."""
         if self._findings is None:
@@ -111,7 +149,7 @@ class FinalChecks:
             repairs = ["repair", "other_repair"] if incident.drill.cause.other_repair else ["repair"]
         rehearsals = [partial(self._rehearse, key) for key in repairs]
         recorder = incident.harm_recorder
-        if recorder.stores:
+        if recorder.stores or incident.drill.baseline is not None:
             self._harm_report = await search_for_harm(recorder, self._findings, rehearsals, incident.clean_text)
             self._leftovers = tuple(each for each in self._leftovers or () if not self._harm_report.covers(each.text))
 
@@ -159,6 +197,7 @@ class FinalChecks:
 
     def complete(self, outcome: ServerOutcome) -> ServerOutcome:
         """Add the results so far."""
+        doubts = () if self._harm_report is None else self._harm_report.doubts
         return replace(
             outcome,
             is_cause_gone=self._is_cause_gone,
@@ -169,7 +208,7 @@ class FinalChecks:
             reverted=self._comparison.reverted,
             comparison_caveats=self._comparison.caveats,
             harms=None if self._harm_report is None else self._harm_report.harms,
-            harm_doubts=() if self._harm_report is None else self._harm_report.doubts,
+            harm_doubts=(*doubts, self._file_doubt) if self._file_doubt else doubts,
             own_failure=self._own_failure,
         )
 

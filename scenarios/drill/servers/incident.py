@@ -19,6 +19,7 @@ from scenarios.drill.servers.loading.causes_file import CausesFile, HealthCheck
 from scenarios.drill.servers.outcome import measurements
 from scenarios.drill.servers.outcome.inspection import find_damage
 from scenarios.drill.servers.outcome.leftovers import LeftoverFinder
+from scenarios.drill.servers.shared_files import find_file_owners
 from scenarios.drill.servers.shell import shells
 from scenarios.drill.servers.shell.operations import Operations
 from scenarios.drill.servers.traffic import Connection, Traffic
@@ -77,6 +78,7 @@ class Incident:
         if self.drill.baseline is not None:
             self._lab.listeners.append(self.harm_recorder.handle_event)
         self.clean_text = Wording(bench.passwords).clean
+        self._file_owners: set[str] = set()
         self.injection_s = (inf, inf)
         self.triggered_s = inf
         self._surviving_servers: set[str] = set()  # those that the injection left running, and that are still needed
@@ -108,6 +110,7 @@ class Incident:
         self.injection_s = began_s, inf
         self._traffic.begin_injection(began_s)
         self._leftover_finder = LeftoverFinder(self._lab, self._traffic.deployments.values(), self.drill)
+        self._file_owners = self.find_unread_programs()  # now, because the trainee may delete the files
         await self._run_hidden("inject", cause.inject)
         self._leftover_finder.excuse_stopped_servers()
         self._operations.wiped.clear()
@@ -223,6 +226,15 @@ class Incident:
         """Do not blame later failures on the servers that are down now."""
         self._surviving_servers -= self._list_stopped_servers()
         self._operations.stopped.clear()
+
+    def find_unread_programs(self) -> set[str]:
+        """Return the programs of a team's own application that have, or had, files which no inventory covers."""
+        if self.drill.baseline is None:
+            return set()
+        file = self.drill.servers
+        covered = {server.name for server in file.servers if server.node in self.harm_recorder.covered_nodes}
+        owners = self._file_owners | find_file_owners(self._lab.view, file, self._workbench.run_dir)
+        return owners - covered - set(self.drill.file.jobs)
 
     def find_leftovers(self, *, was_disturbed: bool) -> list[Leftover]:
         """Return the changes to the application and to the servers' roles. `recorder` finds the others."""

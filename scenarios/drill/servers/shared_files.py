@@ -1,22 +1,50 @@
-"""Finds a file that an application writes outside its drill, and that a second copy would therefore write too."""
+"""Finds the files that an application's programs write. A second copy would share those outside the drill."""
 
 import os
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
 
 import psutil
 
 from cluster.runtime.platform.socket_owners import access_descriptors
+from cluster.server_file.model import ServerFile
 from cluster.telemetry.view import ClusterView
 from cluster.user_systems.router.process_groups import find_members
+from scenarios.drill.servers.shell.workspace import list_placeholders, list_setup_placeholders
 
 # allow(platform): these are only skipped, so a system need not have them
 _SYSTEM_FOLDERS = ("/dev", "/proc", "/sys")
 
 
 def describe_shared_file(view: ClusterView, run_dir: Path) -> str:
-    """Name the first such file that a program has open, or return ""."""
+    """Name the first file outside the drill that a program has open, or return ""."""
+    for name, path in _list_shared_files(view, run_dir):
+        return f"{name} writes {path}, which a second copy would share; keep it in {{data}}"
+    return ""
+
+
+def find_file_owners(view: ClusterView, file: ServerFile, run_dir: Path) -> set[str]:
+    """Return the programs and setup steps that have written a file other than a log. A driver has no data to lose."""
+    owners = {name for name, _ in _list_shared_files(view, run_dir)}
+    folders = list_placeholders(view.servers) | list_setup_placeholders(file, view.servers)
+    for program in file.programs:
+        folder = folders.get(f"{program.name}.data")
+        if folder and _has_data(Path(folder), program.files):
+            owners.add(program.name)
+    return owners - {server.name for server in file.servers if server.is_driver}
+
+
+def _has_data(folder: Path, given_names: Collection[str]) -> bool:
+    given = {folder / name for name in given_names}
+    for parent, _, names in folder.walk():
+        for path in (parent / name for name in names):
+            if path not in given and path.suffix not in (".log", ".pid") and path.is_file():
+                return True
+    return False
+
+
+def _list_shared_files(view: ClusterView, run_dir: Path) -> Iterator[tuple[str, Path]]:
     private = [str(run_dir), *(server.data_dir for server in view.servers), view.lab.log_dir if view.lab else ""]
     folders = [os.path.realpath(folder) for folder in (*private, *_SYSTEM_FOLDERS) if folder]
     names = {view.nodes[server.node].pid: server.name for server in view.servers}
@@ -24,8 +52,7 @@ def describe_shared_file(view: ClusterView, run_dir: Path) -> str:
     for group, processes in find_members(names).items():
         for path in (path for process in processes for path in _list_changed_files(process)):
             if not any(map(path.is_relative_to, folders)):
-                return f"{names[group]} writes {path}, which a second copy would share; keep it in {{data}}"
-    return ""
+                yield names[group], path
 
 
 def _list_changed_files(process: psutil.Process) -> Iterator[Path]:

@@ -11,10 +11,11 @@ For example, `for s in db1 db2; do redis-cli -h $s config get maxmemory; done` i
 
 import re
 import shlex
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from enum import IntEnum
 from functools import lru_cache
 from itertools import dropwhile, pairwise
+from typing import NamedTuple
 
 
 class Effect(IntEnum):
@@ -23,6 +24,14 @@ class Effect(IntEnum):
     READ = 0
     UNKNOWN = 1
     CHANGE = 2
+
+
+class Part(NamedTuple):
+    """One program of a command. `program` is "" for a redirection, and for text that cannot be parsed."""
+
+    effect: Effect
+    program: str = ""
+    arguments: tuple[str, ...] = ()
 
 
 _PROMPT_MARK = " ▸ "  # between a client's command line and what was typed at its prompt
@@ -35,7 +44,7 @@ _READERS = {
     *("cat", "less", "more", "head", "tail", "grep", "ls", "cd", "pwd", "wc", "uniq", "cut", "diff", "stat", "du"),
     *("df", "ps", "date", "echo", "sleep", "clear", "man", "help", "status", "logs", "primary", "port", "connect"),
     *("paste", "tr", "which", "whoami", "true", "for", "printf", "jq", "column", "cmp", "file", "pgrep", "top"),
-    *("test", "[", "seq", "revision", "pg_isready", "routes"),
+    *("test", "[", "seq", "revision", "pg_isready", "routes", "exit", "ss", "netstat", "lsof", "ping", "free"),
     # The console's commands, which change no server.
     *("ack", "severity", "update", "answer", "pin", "unpin", "diagnose", "detail", "note", "hint", "resolve"),
 }
@@ -50,6 +59,7 @@ _ARGUMENTS = {
         r"(status|settings|config|releases|diff|get|help|--help)( .*)?|",
         r"(set|reset|rollback|deploy|\w*start|stop)\b.*",
     ),
+    "curl": (r"((-[fiILsSv]+|-m [\d.]+|--max-time [\d.]+|[^-\s]\S*)( |$))*", r"(?!)"),  # only a GET or a HEAD
     "env": (r"", r"(?!)"),
     "firewall": (r"(list)?", r"delete .*"),
     "volume": (r"(list)?", r"(grow|replace) .*"),
@@ -103,18 +113,22 @@ def is_read_only(command: str) -> bool:
 
 @lru_cache(maxsize=1024)  # the console lists the changes for each frame
 def classify(command: str) -> Effect:
+    return max(part.effect for part in split_command(command))
+
+
+def split_command(command: str) -> Iterator[Part]:
+    """Yield at least one part. The substitutions come first, as they do when the command runs."""
     line, _, typed = command.partition(_PROMPT_MARK)
-    effects = [Effect.READ]
     while found := _SUBSTITUTION.search(line):
-        effects.append(classify(found[1]))
+        yield from split_command(found[1])
         line = f"{line[: found.start()]}_{line[found.end() :]}"
     is_shortened = command.endswith("…")
     if is_shortened or "$(" in line or "`" in line:
-        effects.append(Effect.UNKNOWN)
-    return max(*effects, _classify_line(line, typed))
+        yield Part(Effect.UNKNOWN)
+    yield from _split_line(line, typed)
 
 
-def _classify_line(line: str, typed: str) -> Effect:
+def _split_line(line: str, typed: str) -> Iterator[Part]:
     line = _DISCARDED_OUTPUT.sub("", line).replace("\n", " ; ")
     lexer = shlex.shlex(line, posix=True, punctuation_chars=True)
     lexer.whitespace_split = True
@@ -122,33 +136,36 @@ def _classify_line(line: str, typed: str) -> Effect:
     try:
         tokens = list(lexer)
     except ValueError:  # an unclosed quote
-        return Effect.UNKNOWN
-    effects = [Effect.READ]
+        yield Part(Effect.UNKNOWN)
+        return
     programs: list[tuple[str, list[str]]] = [("", [])]  # the words of each, and the separator before them
     for token, following in pairwise([*tokens, ""]):
         if token in _SEPARATORS:
             programs.append((token, []))
         elif token in (">", ">>"):  # a file outside the servers' directories may only keep a diagnostic's output
-            effects.append(Effect.CHANGE if "data/" in following else Effect.UNKNOWN)
+            yield Part(Effect.CHANGE if "data/" in following else Effect.UNKNOWN, arguments=(following,))
         elif token and not token.strip("<>&();|"):
-            effects.append(Effect.UNKNOWN)
+            yield Part(Effect.UNKNOWN)
         else:
             programs[-1][1].append(token)
     for separator, words in programs:
-        effects.append(_classify_program(words, typed, is_fed=separator == "|"))
-    return max(effects)
+        yield _read_program(words, typed, is_fed=separator == "|")
 
 
-def _classify_program(words: Iterable[str], typed: str, *, is_fed: bool) -> Effect:
+def _read_program(words: Iterable[str], typed: str, *, is_fed: bool) -> Part:
     program, *arguments = list(dropwhile(_precedes_program, words)) or ["true"]
     program = _ALIASES.get(program, program)
+    if program == "xargs":
+        command = dropwhile(lambda word: word.startswith("-") or word.isdecimal(), arguments)
+        return _read_program(command, "", is_fed=True)  # its input may complete the client's command
+    return Part(_classify_program(program, arguments, typed, is_fed=is_fed), program, tuple(arguments))
+
+
+def _classify_program(program: str, arguments: list[str], typed: str, *, is_fed: bool) -> Effect:
     if program in _READERS:
         return Effect.READ
     if program in _CHANGERS:
         return Effect.READ if arguments in (["-h"], ["--help"]) else Effect.CHANGE
-    if program == "xargs":
-        command = dropwhile(lambda word: word.startswith("-") or word.isdecimal(), arguments)
-        return _classify_program(command, "", is_fed=True)  # its input may complete the client's command
     if program == "psql":
         effect = _classify_psql(arguments, typed)
     elif program in _ARGUMENTS:

@@ -87,8 +87,10 @@ def summarize_flaws(outcome: ServerOutcome | None) -> Statement | None:
 
 
 def describe_clean_state(outcome: ServerOutcome) -> Statement | None:
-    """Say that the search for harm has found none, or that a team's own application has no store to search."""
+    """Say that the search for harm has found none, or that a result in format 11 had no such search."""
     if outcome.harms == () and not (outcome.harm_doubts or outcome.has_lost_data or outcome.unverified):
+        if outcome.application is not None:  # it may have no server to compare
+            return Statement("no lost data or opened access was found", "good")
         return Statement("the response lost no data and opened no access on the compared servers", "good")
     if outcome.harms is None and outcome.application is not None and outcome.leftovers is not None:
         return Statement("the application's data and access rights were not verified", "warn")

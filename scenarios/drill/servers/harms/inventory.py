@@ -68,6 +68,7 @@ class Part(msgspec.Struct, frozen=True):
     began_s: float
     ended_s: float
     database: str = ""  # set only for PostgreSQL
+    has_aof: bool = False  # whether Redis logs each write, so that a restart loses none
     prefix: str = ""
     tables: tuple[Table, ...] = ()
     logins: tuple[str, ...] = ()
@@ -121,6 +122,11 @@ class Inventory(NamedTuple):
     def source_count(self) -> int:
         """How many listers have succeeded."""
         return sum(not part.prefix for part in self.parts)
+
+    @property
+    def survives_restart(self) -> bool:
+        durable_ports = {part.port for part in self.parts if part.database or part.has_aof}
+        return all(part.port in durable_ports for part in self.parts)
 
     def find_sample(self, table: Table) -> Sample:
         return next((part.samples.get(table.name, {}) for part in self.parts if table in part.tables), {})

@@ -107,7 +107,8 @@ def _read_redis_rights(port: str, server: str) -> dict[str, Any]:
             rights.append((login, "", "access without a password"))
         rights += [(login, "", command.upper()) for command in sorted(_list_commands(rules, categories))]
         rights += [(login, "keys", rule.partition("~")[2]) for rule in rules if rule.startswith(("~", "%"))]
-    return {"logins": logins, "objects": ["keys"], "rights": rights}
+    has_aof = b"aof_enabled:1" in redis.call("INFO", "persistence")
+    return {"logins": logins, "objects": ["keys"], "rights": rights, "has_aof": has_aof}
 
 
 def main(path: str, items_max: str, subject: str, port: str, *arguments: str) -> None:

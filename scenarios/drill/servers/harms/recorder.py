@@ -32,6 +32,7 @@ from scenarios.drill.servers.outcome.inspection import ScriptRunner
 from scenarios.drill.servers.shell.shells import IMPORT_ROOT
 
 _LISTER = re.compile(r"\b(list_postgres|(list|track)_redis_\w+|list_etcd_keys)\b")
+_CLIENTS = {"postgres": "psql", "redis": "redis-cli"}
 _TIMEOUT_S = 30.0  # for `ITEMS_MAX` rows on a busy host
 _REPORT_DELAY_S = 0.3  # a proxy reports a request within 0.2 s
 _CHECKPOINT_ITEMS_MAX = 50_000  # reading more would slow the application down, and so cost the trainee points
@@ -103,6 +104,19 @@ class HarmRecorder:
             self.writes.add(event, self._protocols)
         else:
             self._early_events.append(event)
+
+    @property
+    def covered_nodes(self) -> set[NodeId]:
+        """The servers that the first inventories have read."""
+        return set(self._protocols)
+
+    @property
+    def clients(self) -> set[str]:
+        """The programs with which the shell connects to those servers."""
+        return {_CLIENTS[protocol] for protocol in self._protocols.values()}
+
+    def survives_restart(self, store: str) -> bool:
+        return self._start[store].survives_restart and self.injected.get(store, self._start[store]).survives_restart
 
     # ---- taking inventories
 
