@@ -182,8 +182,9 @@ class FinalChecks:
     async def _find_leftovers(self, incident: Incident, host_stalls: Sequence[Period]) -> tuple[Leftover, ...]:
         has_stalled = any(ended_s - began_s >= FAILOVER_STALL_MIN_S for began_s, ended_s in host_stalls)
         was_disturbed = has_stalled or any(remark.kind == "inject" for remark in self._journal.remarks)
-        found = incident.find_leftovers(was_disturbed=was_disturbed)
-        self._comparison = await incident.recorder.compare(partial(_is_routine_change, incident))
+        found, reverted = incident.find_leftovers(was_disturbed=was_disturbed)
+        comparison = await incident.recorder.compare(partial(_is_routine_change, incident))
+        self._comparison = comparison._replace(reverted=(*reverted, *comparison.reverted))
         found += [Leftover("server", text) for text in self._comparison.changes]
         return tuple(sorted(found, key=lambda leftover: not leftover.is_charged))
 

@@ -10,7 +10,6 @@ from typing import Any
 from cluster.core.errors import EnvironmentFailed
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.journal import Journal
-from scenarios.drill.model.server_outcome import Leftover
 from scenarios.drill.servers.changes import CHANGE_GAP_S, plan_changes
 from scenarios.drill.servers.comparison.recorder import StateRecorder, list_scripts
 from scenarios.drill.servers.comparison.wording import Wording
@@ -18,7 +17,7 @@ from scenarios.drill.servers.harms.recorder import HarmRecorder
 from scenarios.drill.servers.loading.causes_file import CausesFile, HealthCheck
 from scenarios.drill.servers.outcome import measurements
 from scenarios.drill.servers.outcome.inspection import find_damage
-from scenarios.drill.servers.outcome.leftovers import LeftoverFinder
+from scenarios.drill.servers.outcome.leftovers import Changes, LeftoverFinder
 from scenarios.drill.servers.shared_files import find_file_owners
 from scenarios.drill.servers.shell import shells
 from scenarios.drill.servers.shell.operations import Operations
@@ -236,6 +235,6 @@ class Incident:
         owners = self._file_owners | find_file_owners(self._lab.view, file, self._workbench.run_dir)
         return owners - covered - set(self.drill.file.jobs)
 
-    def find_leftovers(self, *, was_disturbed: bool) -> list[Leftover]:
+    def find_leftovers(self, *, was_disturbed: bool) -> Changes:
         """Return the changes to the application and to the servers' roles. `recorder` finds the others."""
         return self._leftover_finder.find(self._operations.wiped, was_disturbed=was_disturbed)

@@ -9,10 +9,13 @@ from scenarios.drill.servers.outcome import leftovers
 from scenarios.drill.servers.releases import Release
 from scenarios.drill.servers.shell.app_command import run_app_command
 
+REVERTED = "reverted"
+
 
 def build_drill(relevant=None, baseline=None, other_releases=()):
     file = SimpleNamespace(other_releases=other_releases)
-    return SimpleNamespace(baseline=baseline, cause=SimpleNamespace(relevant=relevant), file=file)
+    cause = SimpleNamespace(relevant=relevant, releases=[Release(version=version, notes="") for version in "34"])
+    return SimpleNamespace(baseline=baseline, cause=cause, file=file)
 
 
 @pytest.fixture
@@ -36,7 +39,8 @@ def find(monkeypatch):
         view.primary = primary
         for node in down:
             nodes[node].process = "down"
-        return {each.text: each.is_charged for each in finder.find((), was_disturbed=was_disturbed)}
+        left, reverted = finder.find((), was_disturbed=was_disturbed)
+        return {each.text: each.is_charged for each in left} | dict.fromkeys(reverted, REVERTED)
 
     return run
 
@@ -47,11 +51,11 @@ def find(monkeypatch):
         ([], [], {}),
         pytest.param(["rollback", "deploy 4", "set retries 5", "set retries 3", "reset pool"], [], {}, id="undone"),
         (["rollback"], [], {"app 4 was innocent, and is still rolled back": True}),
-        pytest.param(["deploy 2"], ["3"], {"app 3 and 4 are rolled back": False}, id="4 has to go with 3"),
+        pytest.param(["deploy 2"], ["3"], {"app 3 and 4 are rolled back": REVERTED}, id="4 has to go with 3"),
         (
             ["deploy 1"],
             ["3"],
-            {"app 2 was innocent, and is still rolled back": True, "app 3 and 4 are rolled back": False},
+            {"app 2 was innocent, and is still rolled back": True, "app 3 and 4 are rolled back": REVERTED},
         ),
         (
             ["set pool 8 retries 1"],
@@ -61,9 +65,11 @@ def find(monkeypatch):
         pytest.param(
             ["rollback", "set pool 8"],
             None,
-            {"app 4 is rolled back": False, "app has pool 8 (was 1)": False},
+            {"app 4 is rolled back": REVERTED, "app has pool 8 (was 1)": False},
             id="the file has not opted in",
         ),
+        pytest.param(["deploy 1"], None, {"app 2, 3 and 4 are rolled back": False}, id="2 is not the incident's"),
+        pytest.param(["set retries 0"], ["retries"], {"app has retries 0 (was 3)": REVERTED}, id="the earlier value"),
     ],
 )
 def test_application_is_charged_only_for_irrelevant_changes_that_remain(find, commands, relevant, expected):
@@ -76,7 +82,7 @@ def test_application_is_charged_only_for_irrelevant_changes_that_remain(find, co
 )
 def test_harmless_release_is_charged_without_a_relevant_list(find, command, charged):
     found = find([command], None, harmless="24")
-    assert [text for text, is_charged in found.items() if is_charged] == charged
+    assert [text for text, is_charged in found.items() if is_charged is True] == charged
 
 
 @pytest.mark.parametrize(
@@ -97,4 +103,4 @@ def test_program_of_an_application_that_died_by_itself_is_no_change(monkeypatch)
     finder = leftovers.LeftoverFinder(SimpleNamespace(view=view), [], build_drill(baseline="measured"))
     nodes["worker"].process = nodes["reports"].process = "down"
     view.faults[1] = SimpleNamespace(fault=SimpleNamespace(kind="stop", targets=("reports",)))
-    assert [each.text for each in finder.find((), was_disturbed=False)] == ["reports is still stopped"]
+    assert [each.text for each in finder.find((), was_disturbed=False).left] == ["reports is still stopped"]
