@@ -152,7 +152,9 @@ class ApplicationFinding(msgspec.Struct, frozen=True, kw_only=True):
 class ApplicationOutcome(msgspec.Struct, frozen=True, kw_only=True):
     """The results of an application's own checks, none of which is scored. `unchecked` names those without a result.
 
-    `simulated` says what faultline did in place of the cause's releases. It is empty before format 12.
+    Attributes:
+        simulated: What faultline did in place of the cause's releases. This and the following need format 12.
+        internal_failures: How many requests failed on each route between the programs, since the injection.
     """
 
     passed: tuple[str, ...] = ()
@@ -160,6 +162,7 @@ class ApplicationOutcome(msgspec.Struct, frozen=True, kw_only=True):
     unchecked: tuple[str, ...] = ()
     skipped_reason: str = ""
     simulated: str = ""
+    internal_failures: dict[str, int] = {}
 
 
 class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):

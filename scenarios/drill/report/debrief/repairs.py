@@ -96,6 +96,8 @@ def _list_other_findings(log: DrillLog) -> Iterator[tuple[str, str]]:
     assert log.servers is not None
     if peak := describe_alert_peak(log.servers):
         yield "alert", peak
+    if internal := describe_internal_failures(log.servers):
+        yield "routes", f"of the requests between the programs, {internal}"
     for outage in _list_notable_outages(log.servers):
         yield "outage", _describe_added_outage(outage)
     if log.servers.application is None:
@@ -141,6 +143,13 @@ def _list_application_findings(outcome: ApplicationOutcome, whole: ServerOutcome
         yield from (("caveat", doubt) for doubt in finding.doubts)
     if checks := describe_checks(outcome):
         yield "app check", checks
+
+
+def describe_internal_failures(outcome: ServerOutcome) -> str:
+    """Return a text such as `37 failed on worker → bank`, or "" if no request between the programs failed."""
+    failures = {} if outcome.application is None else outcome.application.internal_failures
+    routes = [f"{count:,} failed on {route}" for route, count in failures.items()]
+    return ", ".join(routes)
 
 
 def describe_alert_peak(outcome: ServerOutcome) -> str:

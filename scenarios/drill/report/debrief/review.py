@@ -95,7 +95,10 @@ def _describe_impact(log: DrillLog, meter: ImpactMeter) -> str:
     impacted = list_unclean_batches(log)
     if log.servers is not None:
         failed = meter.count(impacted) or meter.count(log.valid_affected_batches)
-        return meter.format(failed) if failed else "no request failed"
+        if failed:
+            return meter.format(failed)
+        internal = repairs.describe_internal_failures(log.servers)
+        return f"no customer request failed, but {internal}" if internal else "no customer request failed"
     if not impacted:
         return meter.describe_clean(log.valid_affected_batches)
     if meter.count(impacted):

@@ -19,6 +19,7 @@ from scenarios.drill.report.debrief.observed_effects import group_changes
 from scenarios.drill.report.debrief.releases import ReleaseRole, format_release, list_release_events
 from scenarios.drill.report.debrief.repairs import (
     describe_alert_peak,
+    describe_internal_failures,
     list_commands,
     list_final_findings,
 )
@@ -243,6 +244,8 @@ def _impact_section(facts: IncidentFacts) -> Iterator[str]:
         items.append("Total: unknown" if facts.is_impact_unknown else "Total: none measured")
     if facts.log.servers is not None and (peak := describe_alert_peak(facts.log.servers)):
         items.append(peak)
+    if facts.log.servers is not None and (internal := describe_internal_failures(facts.log.servers)):
+        items.append(f"Requests between the programs: {internal}")
     if tolerated := facts.clean_batches_with_impact:
         items.append(f"Not counted: {format_batches(tolerated)} {facts.meter.describe_clean(tolerated)}")
     if facts.host_limited_batches:

@@ -10,7 +10,7 @@ import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import cached_property, partial
-from math import ceil
+from math import ceil, inf
 
 from msgspec.structs import replace
 
@@ -80,6 +80,8 @@ class DriverTraffic:
         self._down_since_s: dict[str, float] = {}
         self._outcome = ApplicationOutcome(skipped_reason="the drill stopped early")
         self._simulated = ""
+        self._internal_failures = Counter[str]()
+        self._incident_s = (inf, inf)  # from the injection until the final checks
 
     def connect(self, connection: Connection) -> None:
         self._connection = connection
@@ -139,6 +141,9 @@ class DriverTraffic:
             tasks.create_task(self._queues.run())
             await self._watch(self._connection.on_request)
 
+    def begin_injection(self, at_s: float) -> None:
+        self._incident_s = at_s, inf
+
     async def run_for_trial(self, clock: Clock, on_request: Callable[[Request], None]) -> None:
         offset_s = clock() - self._clock()
 
@@ -176,13 +181,15 @@ class DriverTraffic:
         if self._on_request is None:
             return
         error = self._baseline.find_unusual_error(call)
-        latency_max_s = float("inf") if call.may_wait else self._baseline.find_latency_max_s(call.kind)
+        latency_max_s = inf if call.may_wait else self._baseline.find_latency_max_s(call.kind)
         request = Request(_OPERATION, 0, call.sent_s, call.ended_s, error, latency_max_s=latency_max_s)
         is_customers = route.caller in self._baseline.drivers
         if is_customers or request.has_failed:
             self._log_call(call, request)
         if is_customers:
             self._on_request(request)
+        elif error and self._incident_s[0] <= call.ended_s < self._incident_s[1]:
+            self._internal_failures[str(route)] += 1
 
     def _evaluate(self, now_s: float) -> None:
         for call in self._log.expire(self._baseline.find_timeout_s):
@@ -247,6 +254,7 @@ class DriverTraffic:
     # ---- the final checks
 
     async def audit(self, steps: FinalSteps, *, has_recovered: bool) -> None:
+        self._incident_s = self._incident_s[0], self._clock()
         steps.begin("checking that the cause is gone")
 
     async def run_last_test(self, inspection: Inspection, steps: FinalSteps, *, is_repaired: bool) -> Inspection:
@@ -258,14 +266,13 @@ class DriverTraffic:
         return inspection
 
     def complete(self, outcome: ServerOutcome) -> ServerOutcome:
-        return replace(outcome, application=replace(self._outcome, simulated=self._simulated))
+        failures = dict(self._internal_failures.most_common())
+        application = replace(self._outcome, simulated=self._simulated, internal_failures=failures)
+        return replace(outcome, application=application)
 
     # ---- the parts of `Traffic` that concern acknowledged writes
 
     def request_audit(self) -> None:
-        pass
-
-    def begin_injection(self, at_s: float) -> None:
         pass
 
     def end_injection(self, at_s: float) -> None:

@@ -175,7 +175,8 @@ def _describe_requests(view: DrillView) -> Iterator[Span]:
             if not is_usual and (explained := _explain_uncounted_errors(view, errors)):
                 yield Span(explained, "warn")
             elif errors.value or not view.outcomes.missing_count:  # beside a loss, a tick would reassure
-                yield _judge((text if errors.value else "no errors") + _mark_live(view, errors), errors, 1)
+                text = text if errors.value else _name_absent_errors(view)
+                yield _judge(text + _mark_live(view, errors), errors, 1)
         elif view.is_alert_firing:
             yield Span("✖ no responses", "bad")
     for name, worse, label in ((LATENCY, 1, "p99"), (TRAFFIC, -1, "traffic")):
@@ -184,6 +185,11 @@ def _describe_requests(view: DrillView) -> Iterator[Span]:
                 continue  # it covers only the few successes, or those of the seconds before
             usual = f" (usual {each.format(each.usual)})" if each.direction == worse else ""
             yield _judge(f"{label} {each.format(each.value)}{_mark_live(view, each)}{usual}", each, worse)
+
+
+def _name_absent_errors(view: DrillView) -> str:
+    """The bar measures only the customers' requests, and must not contradict the routes between the programs."""
+    return "no customer errors" if any(route.has_unusual_errors for route in view.routes) else "no errors"
 
 
 def _do_most_requests_fail(errors: Series | None) -> bool:

@@ -7,12 +7,18 @@ from msgspec.structs import replace
 
 from cluster.telemetry.event_types.requests import RequestsLogged
 from cluster.telemetry.event_types.traffic import LinkTraffic, TrafficCounted
+from scenarios.drill.model.ground_truth import GroundTruth
+from scenarios.drill.model.server_outcome import ServerOutcome
+from scenarios.drill.report.debrief.review import build_review
+from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.own import calls
 from scenarios.drill.servers.own.calls import Kind, Route
 from scenarios.drill.servers.own.traffic import DriverTraffic
 from scenarios.drill.servers.traffic import Connection
+from tests.scenarios.drill.report.test_review import build_server_drill
+from tests.scenarios.drill.saved_drills import with_log
 from tests.scenarios.drill.servers.own.applications import (
     ENQUEUE,
     INSERT,
@@ -145,6 +151,19 @@ def test_worker_that_resumes_with_the_customers_has_not_stalled(watch):
     watcher.run(1, without(SHIP))
     watcher.run(20, HEALTHY)
     assert [page.name for page in watcher.pages] == ["HighErrorRate"]
+
+
+def test_failures_between_the_programs_are_reported_although_no_customer_notices(watch):
+    watcher = watch()
+    watcher.run(1, HEALTHY | {SHIP: {"result": "ERROR: too early"}})
+    watcher.traffic.begin_injection(watcher.now_s + 0.1)
+    watcher.run(3, HEALTHY | {SHIP: {"result": "ERROR: no table"}})
+    application = watcher.traffic.complete(ServerOutcome(source="app.toml")).application
+    drill = build_server_drill([], [], application=application)
+    batches = tuple(replace(batch, violations=0, truth=GroundTruth(impact=0)) for batch in drill.log.batches)
+    drill = with_log(drill, batches=batches)
+    assert build_review(drill, drill.spec).impact == "no customer request failed, but 6 failed on worker → db"
+    assert "Requests between the programs: 6 failed on worker → db" in render_postmortem(drill, drill.spec)
 
 
 def test_silent_driver_misses_its_usual_requests(watch):
