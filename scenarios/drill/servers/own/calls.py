@@ -85,7 +85,8 @@ class CallLog:
 
     Attributes:
         pending: The open calls, by their records' IDs.
-        unanswered: For each route, the call that first waited too long, unless a response has followed.
+        unanswered: For each route, the call that first waited too long, unless a response has followed, or its
+            caller has exited.
         last_sent_s: When each route last had a new call.
         last_rejected_s: When a connection was last rejected on each route. Such an attempt sends no call.
     """
@@ -94,6 +95,7 @@ class CallLog:
         self._tables = {server.node: server.group for server in servers}
         self._clock = clock
         self._newest_id = 0
+        self._exited_us: dict[str, Micros] = {}  # by node
         self.pending: dict[int, Call] = {}
         self.unanswered: dict[Route, Call] = {}
         self.last_sent_s: dict[Route, float] = {}
@@ -109,6 +111,14 @@ class CallLog:
             if has_blocked and is_rejecting and link.source in self._tables and link.target in self._tables:
                 route = Route(self._tables[link.source], self._tables[link.target])
                 self.last_rejected_s[route] = self._convert(event.at_us)
+
+    def add_exit(self, node: str, at_us: Micros) -> None:
+        self._exited_us[node] = at_us
+        self.unanswered = {route: call for route, call in self.unanswered.items() if self.is_awaited(call)}
+
+    def is_awaited(self, call: Call) -> bool:
+        """Return whether the process that sent an open call still runs. The proxy does not notice that it is gone."""
+        return call.record.sent_us > self._exited_us.get(call.record.source, 0)
 
     def add(self, event: RequestsLogged) -> Iterator[Call]:
         """Yield the calls that have ended."""
@@ -143,7 +153,9 @@ class CallLog:
         now_s = self._clock()
         for call in list(self.pending.values()):
             timeout_s = find_timeout_s(call.kind)
-            if now_s - call.sent_s > timeout_s and not call.may_wait:
-                del self.pending[call.record.id]
+            if now_s - call.sent_s <= timeout_s or call.may_wait:
+                continue
+            del self.pending[call.record.id]
+            if self.is_awaited(call):
                 self.unanswered.setdefault(call.route, call)
                 yield call._replace(ended_s=now_s, error=f"{NO_RESPONSE} within {timeout_s:.0f} s")

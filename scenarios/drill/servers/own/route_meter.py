@@ -106,7 +106,7 @@ class RouteMeter:
         if not self._is_silent(route, now_s):
             return None
         open_calls = (call for call in self._log.pending.values() if call.route == route and not call.may_wait)
-        return min((call.sent_s for call in open_calls), default=None)
+        return min((call.sent_s for call in open_calls if self._log.is_awaited(call)), default=None)
 
     def find_stalled_work(self, now_s: float) -> str:
         """Describe the kind of background write that has slowed down most, or return "" if none has stalled."""

@@ -19,7 +19,7 @@ from cluster.server_file.log_secrets import LogMasker
 from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.event_types.requests import RequestsLogged
 from cluster.telemetry.event_types.traffic import TrafficCounted
-from cluster.telemetry.events import Event
+from cluster.telemetry.events import Event, ProcessChanged
 from scenarios.drill.model.log_lines import Level
 from scenarios.drill.model.server_outcome import ApplicationOutcome, Inspection, ServerOutcome
 from scenarios.drill.servers.alerts import WORK_STALLED
@@ -171,6 +171,8 @@ class DriverTraffic:
                 self._add_call(call)
         elif isinstance(event, TrafficCounted):
             self._log.count_rejections(event, self._connection.lab.view.faults)
+        elif isinstance(event, ProcessChanged) and event.state == "down":
+            self._log.add_exit(event.node, event.at_us)
 
     def _add_call(self, call: Call) -> None:
         self._meter.add(call)

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from cluster.telemetry.event_types.requests import RequestsLogged
 from cluster.telemetry.event_types.traffic import LinkTraffic, TrafficCounted
+from cluster.telemetry.events import ProcessChanged
 from scenarios.drill.model.ground_truth import GroundTruth
 from scenarios.drill.model.server_outcome import ServerOutcome
 from scenarios.drill.report.debrief.review import build_review
@@ -135,6 +136,18 @@ def test_rejected_connections_differ_from_dropped_ones(watch, verb, attempts, sy
     assert watcher.list_symptoms() == {"buyer → web": symptom}
     watcher.run(1, HEALTHY)
     assert watcher.list_symptoms().get("buyer → web") != symptom
+
+
+@pytest.mark.parametrize("waited_s", [3, 20], ids=["before its timeout", "after its timeout"])
+def test_caller_that_has_stopped_waits_for_no_response(watch, waited_s):
+    watcher = watch()
+    watcher.run(1, HEALTHY | {SHIP: {"latency_s": None}})
+    watcher.run(waited_s, without(SHIP))
+    assert watcher.list_symptoms()["worker → db"].startswith("no response for")
+    watcher.send(ProcessChanged(int(watcher.now_s * 1e6), "worker", "down", 0, 1, ""))
+    for _ in range(20):
+        watcher.run(1, without(SHIP))
+        assert watcher.list_symptoms()["worker → db"].startswith("nothing arrives for")
 
 
 def test_worker_has_stalled_only_once_it_has_work_again(watch):
