@@ -196,6 +196,8 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         harms: None if no store was searched for harm, and before format 12.
         harm_doubts: What that search could not verify, and why.
         own_failure: How a team's own application failed without any fault, if that may have cost the trainee points.
+        cause_removal_s: In such an application, from the start of the last run of the cause's check that failed to the
+            end of the next run. None if no run failed, or none passed after it.
     """
 
     source: str
@@ -232,6 +234,7 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
     harms: tuple[Harm, ...] | None = None
     harm_doubts: tuple[str, ...] = ()
     own_failure: str = ""
+    cause_removal_s: tuple[float, float] | None = None
 
     @property
     def unscored_changes(self) -> list[str]:

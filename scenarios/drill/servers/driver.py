@@ -201,6 +201,7 @@ class ServerDriver:
         if ended_count > self._ended_count:
             self._ended_count = ended_count
             self.harm_recorder.request_checkpoint()
+            self._incident.request_check()
 
     async def _prepare(self) -> None:
         await self._incident.prepare()

@@ -76,6 +76,7 @@ class FinalChecks:
         self._is_cause_gone: bool | None = None
         self._findings: Findings | None = None
         self._harm_report: HarmReport | None = None
+        self._removal_s: tuple[float, float] | None = None
         self._file_doubt = ""
         self._own_failure = ""
 
@@ -84,6 +85,7 @@ class FinalChecks:
         await self._traffic.audit(self.steps, has_recovered=self._journal.recovered)
         if not incident.is_injected:
             return
+        self._removal_s = incident.removal_s
         if inspects:  # first, because a check may change something
             async with asyncio.TaskGroup() as tasks:
                 inventories = tasks.create_task(incident.harm_recorder.take())
@@ -211,6 +213,7 @@ class FinalChecks:
             harms=None if self._harm_report is None else self._harm_report.harms,
             harm_doubts=(*doubts, self._file_doubt) if self._file_doubt else doubts,
             own_failure=self._own_failure,
+            cause_removal_s=self._removal_s,
         )
 
 

@@ -3,7 +3,7 @@
 import asyncio
 import random
 from collections.abc import Callable, Coroutine
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from math import inf
 from typing import Any
 
@@ -22,9 +22,11 @@ from scenarios.drill.servers.shared_files import find_file_owners
 from scenarios.drill.servers.shell import shells
 from scenarios.drill.servers.shell.operations import Operations
 from scenarios.drill.servers.traffic import Connection, Traffic
+from scenarios.drill.trainee.shell_effects import Effect, classify
 
 PAGE_TIMEOUT_S = 60
 LOG_DELAY_S = 0.5  # a server may log the injection's last command a moment after responding to it
+_SETTLING_S = 1.0  # a change such as pg_reload_conf() takes effect a moment after its command has ended
 _ORDERS_TABLE = "orders"
 
 
@@ -41,6 +43,7 @@ class Incident:
     Attributes:
         injection_s: When the injection began and ended; infinite until then.
         triggered_s: Later than the injection's start if an innocent release comes first.
+        removal_s: See `ServerOutcome.cause_removal_s`.
     """
 
     def __init__(
@@ -80,6 +83,9 @@ class Incident:
         self._file_owners: set[str] = set()
         self.injection_s = (inf, inf)
         self.triggered_s = inf
+        self.removal_s: tuple[float, float] | None = None
+        self._is_check_due = asyncio.Event()
+        self._is_hidden = is_hidden
         self._surviving_servers: set[str] = set()  # those that the injection left running, and that are still needed
 
     @property
@@ -122,6 +128,8 @@ class Incident:
             self._start_probe(cause.alert)
         await self._wait_for_page(cause.alert)
         self._spawn(self._traffic.follow_incident(self._journal.now_s(), self.check_cause))
+        if self.drill.baseline is not None and not self._is_hidden and classify(cause.check) != Effect.CHANGE:
+            self._spawn(self._date_removal())
         for name in self.drill.file.alert:
             if name != cause.alert:  # only now, because a script's times count from the first page
                 self._start_probe(name)
@@ -139,6 +147,25 @@ class Incident:
 
     async def check_cause(self) -> shells.ScriptResult:
         return await self.run_script(self.drill.cause.check)
+
+    def request_check(self) -> None:
+        self._is_check_due.set()
+
+    async def _date_removal(self) -> None:
+        """Check the cause after each change. An application recovers seconds later, perhaps after another command."""
+        present_s = None
+        while True:
+            began_s = self._journal.now_s()
+            is_after_change = self._is_check_due.is_set()
+            self._is_check_due.clear()
+            if (await self.check_cause()).exit_code:
+                present_s = began_s
+                self.removal_s = None
+            elif present_s is not None and self.removal_s is None:
+                self.removal_s = present_s, self._journal.now_s()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_SETTLING_S if is_after_change else None):
+                    await self._is_check_due.wait()
 
     async def _run_hidden(self, key: str, script: str) -> None:
         """Run a script of the cause. Withhold the log lines that would reveal the script."""

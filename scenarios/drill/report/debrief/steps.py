@@ -4,7 +4,7 @@ Invariant: a step says what followed, and never what caused it. A job or a timer
 """
 
 from collections.abc import Sequence
-from math import ceil
+from math import ceil, inf
 from typing import NamedTuple
 
 from cluster.text.phrases import format_count
@@ -17,7 +17,7 @@ from scenarios.drill.report.debrief.observed_effects import ChangeGroup, group_c
 from scenarios.drill.report.debrief.repairs import find_suspects, list_commands
 from scenarios.drill.report.review_model import Statement, Step, Tone
 from scenarios.drill.scoring.impact_units import ImpactMeter, format_duration
-from scenarios.drill.trainee.shell_effects import Effect, classify, is_read_only
+from scenarios.drill.trainee.shell_effects import Effect, classify, is_read_only, split_command
 
 _STEP_GAP_S = 4.0  # a shorter pause has too few requests to show what the command before it did
 # A repair's last failure can precede it, since only some requests fail. A quiet period this long is no such pause.
@@ -87,7 +87,40 @@ def _rank_commands(log: DrillLog, burst: Sequence[ActionRecord]) -> list[ActionR
     """A small screen shows only a step's first command, so that must be the likeliest cause of what followed."""
     assert log.servers is not None
     suspects = [record for harm in log.servers.harms or () for record in find_harm_suspects(log, harm)]
-    return sorted(burst, key=lambda record: (record not in suspects, not _has_known_change([record])))
+    repairs = _find_repairs(log)
+    # Of commands in quick succession, any may have removed the cause. A reference repair begins with what does so.
+    references = (*log.servers.repair[:1], *log.servers.other_repair[:1])
+    reference_verbs = {verb for command in references for verb in _list_verbs(command)}
+
+    def rank(record: ActionRecord) -> tuple[bool, ...]:
+        is_like_reference = bool(reference_verbs & _list_verbs(record.action.argument))
+        return record in suspects, record in repairs, is_like_reference, _has_known_change([record])
+
+    return sorted(burst, key=rank, reverse=True)
+
+
+def _list_verbs(command: str) -> set[tuple[str, ...]]:
+    """Return the first two words of each part that may change something, such as `app rollback`."""
+    return {(part.program, *part.arguments[:1]) for part in split_command(command) if part.effect != Effect.READ}
+
+
+def _find_repairs(log: DrillLog) -> list[ActionRecord]:
+    """Return the commands that ran while the cause disappeared, or else the last one before."""
+    assert log.servers is not None
+    if log.servers.cause_removal_s is None or not log.servers.is_cause_gone:
+        return []
+    present_s, gone_s = log.servers.cause_removal_s
+    changes = [record for record in list_commands(log) if not is_read_only(record.action.argument)]
+    earlier = [record for record in changes if record.at_s <= gone_s]
+    return [record for record in earlier if (record.ended_s or inf) > present_s] or earlier[-1:]
+
+
+def _add_removal(log: DrillLog, burst: Sequence[ActionRecord], sequel: _Sequel) -> _Sequel:
+    """Mark the step that has removed the cause, even if the service recovered only after a later one."""
+    repairs = _find_repairs(log)
+    if not repairs or any(record not in burst for record in repairs):
+        return sequel
+    return _Sequel(f"cause removed; {sequel.text}", "good" if sequel.tone == "text" else sequel.tone)
 
 
 def _has_known_change(burst: Sequence[ActionRecord]) -> bool:
@@ -101,6 +134,7 @@ def _list_sequels(log: DrillLog, bursts: Sequence[Sequence[ActionRecord]]) -> li
     for burst, until_s in zip(bursts, ends_s, strict=False):
         done_s = max(map(_find_end_s, burst))
         sequel = _Aftermath(log, since_s, burst[0].at_s, done_s, until_s).describe()
+        sequel = _add_removal(log, burst, sequel)
         sequels.append(_add_harms(log, burst, _add_losses(log, burst, sequel)))
         since_s = done_s
     return sequels

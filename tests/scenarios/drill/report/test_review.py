@@ -98,6 +98,23 @@ def test_slow_requests_are_not_called_failed_or_held_against_an_earlier_step(fai
     assert list_sequels(review_servers(failures, [(60, "psql -c 'DELETE FROM copies'")], are_slow=True)) == [expected]
 
 
+def test_command_that_removed_the_cause_is_credited_although_the_recovery_followed_another():
+    commands = [(60, "restart web"), (62, "./fix.sh"), (68, "restart db")]
+    review = review_servers([(40, 69, 10)], commands, is_cause_gone=True, cause_removal_s=(61.6, 62.7))
+    assert review.steps[0].actions == ("./fix.sh", "restart web")
+    assert list_sequels(review) == [
+        ("cause removed; 100% still affected", "good"),
+        ("failures stopped at once", "good"),
+    ]
+    assert not any("step 1" in question for question in review.questions)
+
+
+def test_step_begins_with_the_command_that_is_like_the_reference_repair():
+    commands = [(60, "restart web"), (61, "app rollback web"), (62, "start all")]
+    review = review_servers([(40, 62, 10)], commands, repair=("app rollback web c101c8^", "start all"))
+    assert review.steps[0].actions == ("app rollback web", "restart web", "start all")
+
+
 def test_step_that_stops_the_failures_but_not_the_alert_is_a_change():
     review = review_servers([(40, 61.8, 10)], [(60, "app rollback")], alert="Lag", alert_periods=(Outage(41, 144, 9),))
     assert list_sequels(review) == [("the alert kept firing; failures stopped 1 s later", "warn")]
