@@ -72,13 +72,17 @@ class ServerAlertMonitor:
         thresholds = self._thresholds
         requests = [request for request in self._window if not request.is_missed]
         total = len(requests)
-        for name, count, symptom in (
-            ("HighErrorRate", sum(bool(request.error) for request in requests), "failed"),
-            ("HighLatency", sum(request.is_slow for request in requests), thresholds.slowness),
+        for name, marks, symptom in (
+            ("HighErrorRate", [bool(request.error) for request in requests], "failed"),
+            ("HighLatency", [request.is_slow for request in requests], thresholds.slowness),
         ):
+            count = sum(marks)
             threshold = max(thresholds.firing_count_min, FIRING_SHARE_MIN * total)
             if count >= (threshold / 2 if name in were_firing else threshold):  # so that an alert does not flap
                 message = f"{count} of {total} requests {symptom} in the last {thresholds.window_s} s"
+                # An alert fires at a fifth of its window, which would make a total outage look like a lesser severity.
+                if 1 < count < total and all(marks[-count:]):
+                    message = f"all of the last {count} requests {symptom}"
                 yield AlertFired(name, 0.0, count, message)
         missed = [request for request in self._window if request.is_missed]
         if len(missed) >= (1 if NO_RESPONSES in were_firing else thresholds.firing_count_min):

@@ -7,7 +7,6 @@ each batch.
 from collections.abc import Sequence
 
 from scenarios.catalog import command_argument
-from scenarios.drill.model.action_records import last_action
 from scenarios.drill.model.actions import Verb
 from scenarios.drill.model.log import DrillLog
 from scenarios.drill.model.plan import LAB
@@ -31,6 +30,7 @@ from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.effects import Effects, Measurement
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.rating import Rating
+from scenarios.drill.scoring.rules.communication import find_declared_severity
 from scenarios.drill.scoring.severity import list_severities
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief_view import (
@@ -60,7 +60,7 @@ def build_debrief(
     log = drill.log
     score = drill.score
     meter = ImpactMeter.for_drill(log, spec.drill)
-    severity = last_action(log.actions, Verb.SEVERITY)
+    severities = list_severities(spec.drill.severity, log)
     review = build_review(drill, spec)
     changes = () if review.lasting_changes is None else review.lasting_changes.list_entries()
     return Debrief(
@@ -90,8 +90,8 @@ def build_debrief(
         pins=score.pins,
         detail_review=_review_detail_answer(drill),
         command_argument=command_argument(spec.slug),
-        severity=int(severity.action.argument) if severity is not None else None,
-        expected_severities=list_severities(spec.drill.severity, log),
+        severity=find_declared_severity(log, severities),
+        expected_severities=severities,
         servers=log.servers,
         repair_facts=(*((label, harm.text) for label, harm in review.harms), *changes, *list_repair_facts(log)),
         attempts=list_attempts(drill, history),

@@ -38,6 +38,7 @@ from scenarios.drill.report.postmortem.timeline import describe_alert, describe_
 from scenarios.drill.saved.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactSource, format_duration
 from scenarios.drill.scoring.rules.assessment import is_change
+from scenarios.drill.scoring.rules.communication import find_declared_severity
 from scenarios.drill.scoring.severity import list_severities
 from scenarios.drill.trainee.overview import format_severities
 from scenarios.spec.model import IncidentSpec
@@ -118,12 +119,12 @@ def _format_header(facts: IncidentFacts) -> str:
 def _describe_severity(facts: IncidentFacts) -> str:
     severities = list_severities(facts.spec.drill.severity, facts.log)
     rated = format_severities(severities)
-    declared = last_action(facts.log.actions, Verb.SEVERITY)
+    declared = find_declared_severity(facts.log, severities)
     if declared is None:
         return rated if facts.log.rules_version == 1 else f"{rated} (the {facts.responder_noun} declared no severity)"
-    if int(declared.action.argument) in severities:
-        return f"SEV{declared.action.argument}"
-    return f"{rated} (the {facts.responder_noun} declared SEV{declared.action.argument})"
+    if declared in severities:
+        return f"SEV{declared}"
+    return f"{rated} (the {facts.responder_noun} declared SEV{declared})"
 
 
 def _describe_status(facts: IncidentFacts) -> str:

@@ -4,10 +4,10 @@ Invariant: a statement is checked only against what the console had shown when t
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from cluster.text.durations import format_minutes
-from scenarios.drill.model.action_records import answers_to
+from scenarios.drill.model.action_records import ActionRecord, answers_to
 from scenarios.drill.model.actions import Verb
 from scenarios.drill.model.batch_result import BatchResult
 from scenarios.drill.model.ground_truth import total_impact
@@ -55,18 +55,32 @@ def communication_deductions(log: DrillLog, max_points: float, times: ResponseTi
         yield _answer_deduction(log, question, ANSWER_POINTS / len(questions))
 
 
-def _severity_deductions(log: DrillLog, points: float, times: ResponseTimes) -> Iterator[Deduction]:
-    if times.severity_s is None:
-        yield Deduction(Reason.NO_SEVERITY, points, "no severity set", COMMUNICATION_PART)
-        return
-    declared = [(index, record) for index, record in enumerate(log.actions) if record.action.verb == Verb.SEVERITY]
+def find_declared_severity(log: DrillLog, severities: Sequence[int]) -> int | None:
+    """Return the declared severity that the score compares with the right `severities`. Every report shows this one."""
+    index = _find_scored_declaration(log, severities)
+    return None if index is None else int(log.actions[index].action.argument)
+
+
+def _find_scored_declaration(log: DrillLog, severities: Sequence[int]) -> int | None:
+    declared = [index for index, record in enumerate(log.actions) if record.action.verb == Verb.SEVERITY]
     # Lowering the severity after the recovery is not a mistake, so the one in force at that time counts too.
     mitigated_s = mitigation_time_s(log) or log.duration_s
-    candidates = [*[entry for entry in declared if entry[1].at_s <= mitigated_s][-1:], declared[-1]]
+    before = [index for index in declared if log.actions[index].at_s <= mitigated_s]
+    candidates = [*before[-1:], *declared[-1:]]
+    return min(candidates, key=lambda index: _measure_error(log.actions[index], severities), default=None)
+
+
+def _measure_error(declaration: ActionRecord, severities: Sequence[int]) -> int:
+    return min(abs(int(declaration.action.argument) - severity) for severity in severities)
+
+
+def _severity_deductions(log: DrillLog, points: float, times: ResponseTimes) -> Iterator[Deduction]:
     severities = list_severities(log.rubric.severity, log)
-    error, index = min(
-        (abs(int(record.action.argument) - severity), index) for index, record in candidates for severity in severities
-    )
+    index = _find_scored_declaration(log, severities)
+    if index is None or times.severity_s is None:
+        yield Deduction(Reason.NO_SEVERITY, points, "no severity set", COMMUNICATION_PART)
+        return
+    error = _measure_error(log.actions[index], severities)
     lost = points * error / 2
     level = log.actions[index].action.argument
     text = f"declared SEV{level}, but the policy makes this {format_severities(severities)}"

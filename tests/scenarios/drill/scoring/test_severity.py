@@ -6,10 +6,13 @@ from msgspec.structs import replace
 from scenarios.drill.model.action_records import ActionRecord
 from scenarios.drill.model.actions import DrillAction, Verb
 from scenarios.drill.model.server_outcome import Outage, ServerOutcome
+from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.scoring.rules.communication import communication_deductions
 from scenarios.drill.scoring.score import Reason, ResponseTimes
 from scenarios.drill.scoring.severity import list_severities
+from tests.scenarios.drill.saved_drills import build_drill
 from tests.scenarios.drill.scoring.test_deductions import PAGE_S, build_log
+from tui.modes.drill.debrief import build_debrief
 
 BEGAN_S = int(PAGE_S) - 2
 STALL = (Outage(PAGE_S - 1, PAGE_S + 20, 80),)
@@ -67,3 +70,10 @@ def test_any_severity_of_stalled_work_is_free(severity):
 def test_wrong_severity_is_charged_by_the_nearest_right_one():
     log = build_measured_log(10, script="at 1 severity 3")
     assert list_wrong_severities(log) == [(2.5, "declared SEV3, but the policy makes this SEV1 or SEV2")]
+
+
+def test_reports_show_the_severity_that_was_scored_and_not_one_lowered_after_the_recovery():
+    drill = build_drill("..✖✖✓✓", (2, Verb.SEVERITY, "1"), (500, Verb.SEVERITY, "3"))
+    spec = replace(drill.spec, drill=replace(drill.spec.drill, severity=1))
+    assert build_debrief(drill, spec, None).severity == 1
+    assert "declared SEV3" not in render_postmortem(drill, spec)

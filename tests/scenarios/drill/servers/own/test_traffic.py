@@ -150,6 +150,15 @@ def test_caller_that_has_stopped_waits_for_no_response(watch, waited_s):
         assert watcher.list_symptoms()["worker → db"].startswith("nothing arrives for")
 
 
+def test_page_tells_a_total_outage_from_a_partial_one(watch):
+    total = watch()
+    total.run(3, HEALTHY | {ORDER: {"result": "500 Oops"}})
+    assert total.pages[0].message == "all of the last 3 requests failed"
+    partial = watch()
+    partial.run(3, HEALTHY | {Kind(ORDER.route, "GET /cart"): {"result": "500 Oops"}})
+    assert partial.pages[0].message == "3 of 14 requests failed in the last 5 s"
+
+
 def test_worker_has_stalled_only_once_it_has_work_again(watch):
     watcher = watch()
     watcher.run(20, {ORDER: {"result": "500 Oops"}})
