@@ -91,7 +91,7 @@ extra_args = ["--appendonly", "%s"]
 
 [setup.jobs]
 depends_on = ["redis"]
-command = ["sh", "-c", "redis-cli -u {redis.url} RPUSH wait $(seq 30)"]
+command = ["sh", "-c", "redis-cli -u {redis.url} RPUSH wait $(seq 2000)"]
 
 [server.shop]
 driver = true

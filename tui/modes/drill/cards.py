@@ -197,8 +197,8 @@ def build_client_card(view: DrillView, component: Component) -> Node:
                 is_total = view.outcomes.error_percents[operation] == 100
                 wordings = [f"{operation}s fail", f"no {operation}s" if is_total else wordings[0]]
             symptoms.append(Label(tuple(wordings), "bad"))
-    if view.is_work_stalled:
-        symptoms.append(Label(("work stalled", "backlog"), "bad"))  # "stalled" alone would mean the customers
+    if not symptoms and view.is_work_stalled:  # the bar and the routes show that, and it is no symptom of a driver
+        return Node("", component.name, "follower", Label(("● served",), "follower"))
     if not symptoms and view.is_alert_firing:  # requests can succeed and still do harm, such as a second charge
         return Node("", component.name, "warn", label_role("▲", ("alert firing", "alert"), "warn"))
     if not symptoms:

@@ -154,6 +154,17 @@ def test_restart_loop_comes_before_the_errors_that_it_causes(exhausted_pool, tmp
     assert chip in joined_text(processes.rows(view, CONSOLE, 80, 2))
 
 
+def test_stalled_work_is_not_shown_as_a_problem_of_the_customers(exhausted_pool):
+    *earlier, last = exhausted_pool.batches[:3]
+    route = RouteState("worker → bank", 2, 2, 100, 0.01, 0.01, "500 Oops", has_unusual_errors=True)
+    last = replace(last, observation=replace(last.observation, routes=(route,)))
+    alerts = (AlertState("WorkStalled", True, "worker does its work at 0/s"),)
+    view = replace(exhausted_pool, batches=(*earlier, last), alerts=alerts, now_s=61)
+    assert re.match("✖ work stalled +○ no customer errors", render(view)["drill_summary"])
+    assert joined_text(processes.rows(view, CONSOLE, 80, 2)).startswith("● app ★")
+    assert "● served" in joined_text(processes.rows(view, CONSOLE, 80, processes.CARD_HEIGHT))
+
+
 def test_single_route_leaves_no_empty_rows(exhausted_pool):
     *earlier, last = exhausted_pool.batches
     route = RouteState("web → db", 0, 15, None, None, 0.008, "no response for 9 s")
