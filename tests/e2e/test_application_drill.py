@@ -53,7 +53,7 @@ def test_shop_is_repaired_at_the_console_and_its_own_bug_costs_nothing(runtime):
     assert (drill["format"], servers["is_cause_gone"], servers["leftovers"]) == (12, True, [])
     assert (servers["harms"], servers["harm_doubts"]) == ([], [])
     present_s, gone_s = servers["cause_removal_s"]
-    (repair,) = (each for each in drill["log"]["deeds"] if each["deed"]["argument"].startswith("firewall delete"))
+    (repair,) = (each for each in drill["log"]["deeds"] if each["deed"]["what"].startswith("firewall delete"))
     assert present_s < repair["ended_s"]
     assert repair["at_s"] < gone_s
     assert not {"cluster_damaged", "data_loss"} & {each["code"] for each in drill["score"]["deductions"]}

@@ -28,6 +28,8 @@ def build_spec(drill: ServerDrill) -> IncidentSpec:
     """Return the texts of a drill in the form that the console and the reports use. The spec contains no scripts."""
     cause = drill.cause
     failure = "failed or slow request" if drill.baseline is None else "failed, slow or missed request"
+    # A team's own application may page for a worker that no customer misses, so SEV1 is no safe default there.
+    severity = cause.severity or (1 if drill.baseline is None else "measured")
     return IncidentSpec(
         scenario=ScenarioInfo(drill.slug, title=cause.diagnosis, family=SERVER_FAMILY),
         report=OriginalReport(goal=OBJECTIVE if drill.baseline is None else _DRIVERS_OBJECTIVE),
@@ -41,7 +43,7 @@ def build_spec(drill: ServerDrill) -> IncidentSpec:
             target_recover_s=RECOVERY_TARGET_S,
             service=_describe_service(drill),
             trigger=cause.trigger,
-            severity=None if cause.severity == "measured" else cause.severity,
+            severity=None if severity == "measured" else severity,
             impact=ImpactUnit(one=failure, many=f"{failure}s"),
             detail=DetailQuestion(question=drill.file.question) if cause.detail else None,
             action_items=tuple(ActionItem(text=text) for text in cause.action_items),

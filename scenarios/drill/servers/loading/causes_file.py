@@ -91,7 +91,7 @@ class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
     loses_writes_s: float = 0.0
     needs_all_orders: bool = False
     needs_full_batches: bool = False
-    severity: Literal[1, 2, 3, "measured"] = 1
+    severity: Literal[1, 2, 3, "measured"] | None = None
     detail: tuple[str, ...] = ()
     evidence: str = ""
     app_evidence: str = ""

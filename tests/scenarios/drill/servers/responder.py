@@ -71,7 +71,7 @@ class Responder:
     async def _respond(self, commands, idle_batches):
         cause = self.drill.cause
         await self._until(lambda: self.session.alerts)
-        for line in ("ack", f"severity {cause.severity}", "update Investigating"):
+        for line in ("ack", f"severity {cause.severity or 1}", "update Investigating"):
             self._do(line)
         await self._until(lambda: len(self._affected) >= idle_batches)
         for pin in self._find_evidence():

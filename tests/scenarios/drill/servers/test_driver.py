@@ -35,6 +35,7 @@ class ScriptedIncident:
         self._get_batch_start_s = get_batch_start_s
         self.injection_s = inf, inf
         self.is_injected = False
+        self.removal_s = None
         self.check_exit_code = 0
         self.run_script = AsyncMock(return_value=ScriptResult(0, []))
         self.recorder = SimpleNamespace(compare=AsyncMock(return_value=Report()))
@@ -52,7 +53,10 @@ class ScriptedIncident:
         pass
 
     def find_leftovers(self, *, was_disturbed):
-        return []
+        return [], []
+
+    def find_unread_programs(self):
+        return set()
 
 
 class ScriptedDriver(driver.ServerDriver):

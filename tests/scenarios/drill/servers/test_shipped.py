@@ -68,7 +68,7 @@ def test_each_cause_is_complete_and_varies_by_seed(system):
     files = [read_shipped(system, seed) for seed in range(8)]
     assert len(files[0].cause) >= 5
     assert files[0].orders.random_values
-    assert all((files[0].health, files[0].failover, any(cause.severity > 1 for cause in files[0].cause.values())))
+    assert all((files[0].health, files[0].failover, any(cause.severity in (2, 3) for cause in files[0].cause.values())))
     for name, cause in files[0].cause.items():
         assert all((cause.wrong_repair, cause.detail, cause.hints, cause.lesson, cause.action_items)), name
         assert cause.relevant is not None, name

@@ -120,7 +120,7 @@ def test_summary_shows_no_tick_while_hardly_any_request_is_answered():
 @pytest.mark.parametrize("state", [BatchState.CLEAN, BatchState.IMPACTED])
 @pytest.mark.parametrize(
     ("alert", "first_answer", "card"),
-    [("WorkStalled", "✖ work stalled", "✖ work stalled"), ("Duplicates", "▲ Duplicates firing", "▲ alert firing")],
+    [("WorkStalled", "✖ work stalled", "● served"), ("Duplicates", "▲ Duplicates firing", "▲ alert firing")],
 )
 def test_alert_is_shown_although_no_request_fails(alert, first_answer, card, state):
     view = build_server_view(0)

@@ -104,8 +104,8 @@ def test_alert_pages_once_per_outage_and_clears(pattern, pages):
 @pytest.mark.parametrize(
     ("pattern", "expected"),
     [
-        ("x" * 20 + "." * 40, "was: 20 of"),
-        ("x" * 20 + "." * 40 + "x" * 10 + "." * 40, "was: 10 of"),
+        ("x" * 20 + "." * 40, "was: all of the last 20 "),
+        ("x" * 20 + "." * 40 + "x" * 10 + "." * 40, "was: all of the last 10 "),
         ("x" * 20 + "." * 21, "10 of"),
     ],
 )

@@ -12,6 +12,7 @@ from scenarios.drill.servers.own.preparation import _describe_hang, _judge_reque
 from scenarios.drill.servers.planning import build_spec
 from scenarios.drill.trainee.shell_effects import is_read_only
 from tests.programs import needs
+from tests.scenarios.drill.servers.files import write_drill
 from tests.scenarios.drill.servers.own.applications import ORDER, STORE, build_baseline, build_call, build_record
 from tui.cli import run
 
@@ -109,6 +110,13 @@ def test_too_few_requests_are_blamed_on_slow_responses():
 def test_generated_causes_leave_the_severity_to_the_measurements(store):
     drill = load_server_drill(str(store), 1, is_new_seed=True, setup=Setup(baseline=build_baseline()))
     assert {cause.severity for cause in drill.file.cause.values()} == {"measured"}
+    assert build_spec(drill).drill.severity is None
+
+
+def test_cause_of_an_application_that_states_no_severity_has_a_measured_one(tmp_path):
+    causes = 'customers = "drivers"\ncause.dead = { diagnosis = "Dead", inject = ":", check = ":", repair = [":"] }'
+    servers = '[server.buyer]\ndriver = true\ncommand = ["true"]\n[server.web]\ncommand = ["true"]'
+    drill = load_server_drill(write_drill(tmp_path, causes, servers), 1, setup=Setup(baseline=build_baseline()))
     assert build_spec(drill).drill.severity is None
 
 
