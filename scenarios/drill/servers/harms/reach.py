@@ -5,8 +5,6 @@ faultline cannot read the files of a team's own program, such as the SQLite data
 `rm data/payments/charges.db`, anything may have happened to them, and so the data is not verified.
 """
 
-# allow-file(prose): parses typed shell commands
-
 import re
 from collections.abc import Collection, Sequence
 
