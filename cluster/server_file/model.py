@@ -322,6 +322,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
         has_private_networks: Whether each server that faultline starts has a network of its own.
         fallback_reason: Why the private networks and volumes that the file asks for were turned off, or "".
         keeps_request_values: Whether the requests of an application are stored with their values, or only as shapes.
+        shielded_nodes: The servers that get a network of their own only to keep other users away from their ports.
     """
 
     path: str
@@ -338,6 +339,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     checks: tuple[Check, ...] = ()
     keeps_request_values: bool = True
     time_to_recover_us: Micros = 0
+    shielded_nodes: tuple[NodeId, ...] = ()
 
     @property
     def longest_within_us(self) -> Micros:
@@ -354,7 +356,15 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def needs_namespaces(self) -> bool:
-        return self.has_private_networks or any(server.disk_bytes for server in self.servers)
+        has_volumes = any(server.disk_bytes for server in self.servers)
+        return self.has_private_networks or has_volumes or bool(self.shielded_nodes)
+
+    @property
+    def private_nodes(self) -> tuple[NodeId, ...]:
+        """The servers that have a network of their own."""
+        if self.has_private_networks:
+            return tuple(server.node for server in self.servers if not server.is_attached)
+        return self.shielded_nodes
 
     @property
     def programs(self) -> tuple[Server, ...]:

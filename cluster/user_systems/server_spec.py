@@ -22,6 +22,7 @@ from cluster.server_file.host import resolve_localhost
 from cluster.server_file.loading import load_server_file, require_programs
 from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.passwords import MASK, is_masked_value
+from cluster.server_file.presets import PRESETS
 from cluster.telemetry.event_types.servers import count_ports
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from cluster.user_systems.nemesis import check_kinds, resolve_kinds
@@ -189,7 +190,16 @@ def _choose_networks(file: ServerFile) -> ServerFile:
         return replace(file, servers=servers, has_private_networks=False, fallback_reason=reason)
     if file.has_private_networks:
         return replace(file, servers=tuple(replace(server, proxied=server.ports) for server in file.servers))
-    return file
+    return _shield_presets(file)
+
+
+def _shield_presets(file: ServerFile) -> ServerFile:
+    """Hide the PostgreSQL preset from other users. It needs no password, and its superuser can run any program."""
+    exposed = [server for server in file.servers if server.url == PRESETS["postgres"].url]
+    nodes = tuple(server.node for server in exposed if set(server.ports) == set(server.proxied))
+    if not nodes or file.allow_other_users or namespaces.explain_unavailable():
+        return file
+    return replace(file, shielded_nodes=nodes)
 
 
 def _check_volume_sizes(file: ServerFile) -> None:

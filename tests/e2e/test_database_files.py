@@ -26,6 +26,7 @@ from tests.e2e.example_uses import find_examples_run_in_ci
 from tests.e2e.operated_run import wait_for_successes
 from tests.e2e.test_servers import finish, list_failed_checks, start, start_text
 from tests.marks import slow_except
+from tests.namespaces import needs_namespaces
 from tests.programs import needs, require
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
@@ -45,6 +46,36 @@ async def test_postgres_keeps_acknowledged_writes_through_a_stop_and_a_crash(lab
     view = await finish(lab)
     assert (list_failed_checks(view), view.traffic.result.vacuous_reason) == ([], "")
     assert (labs.base / "logs/db.log").read_text().count("automatic recovery in progress") == 1
+
+
+PRESET = """
+[server.db]
+preset = "postgres"
+[server.app]
+depends_on = ["db"]
+on_exit = "restart"
+command = ["sh", "-c", "while :; do psql -h 127.0.0.1 -p {db.client} -U postgres -tc 'SELECT 1'; sleep 0.1; done"]
+"""
+
+
+@needs("postgres", "setpriv")
+@needs_namespaces
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can switch users")
+@pytest.mark.parametrize("example", slow_except(["", "postgres.toml"], [""]))
+async def test_another_user_cannot_log_in_to_a_shipped_postgres(labs, example):
+    lab = await (start(labs, EXAMPLES / example) if example else start_text(labs, PRESET))
+    port = lab.view.servers[0].ports[0]
+
+    async def log_in(user, number):
+        psql = ["psql", "-h", "127.0.0.1", "-p", str(number), "-U", "postgres", "-c", "SELECT 1"]
+        done = await asyncio.to_thread(subprocess.run, ["setpriv", f"--reuid={user}", *psql], capture_output=True)
+        return done.returncode == 0
+
+    for number in (port.port, port.proxy_port):
+        assert (await log_in(0, number), await log_in(12_345, number)) == (True, False)
+    if not example:  # the application uses the server's own port, and still meets its faults
+        await lab.order("partition app | db")
+        await lab.until(lambda view: view.traffic.counts.drops_by_fault)
 
 
 # A write of a SQLSTATE raises that error.

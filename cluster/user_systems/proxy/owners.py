@@ -7,7 +7,7 @@ anonymous. This module therefore queries the kernel. A lookup can take milliseco
 
 import os
 import socket
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from enum import Enum, auto
 from typing import Literal
 
@@ -47,15 +47,16 @@ def is_identified(owner: NodeId | NonNodeOwner) -> bool:
 
 
 def find_owner(
-    source: TcpAddress, destination: TcpAddress, node_by_pgid: Mapping[int, NodeId]
+    source: TcpAddress, destination: TcpAddress, node_by_pgid: Mapping[int, NodeId], server_users: Iterable[int] = ()
 ) -> NodeId | NonNodeOwner:
     """Return the owner of the socket that connected from `source` to `destination`.
 
     `node_by_pgid` maps process group IDs to cluster nodes. A node owns the sockets of its whole process tree, even of
-    processes that have switched to another user.
+    processes that have switched to another user. `server_users` has the user IDs that count as our own, because
+    faultline runs servers and their actions under them.
     """
     if supports_socket_lookup():
-        return _find_owner_by_inode(source, destination, node_by_pgid)
+        return _find_owner_by_inode(source, destination, node_by_pgid, {os.geteuid(), *server_users})
     return _find_owner_by_port(source[1], destination[1], node_by_pgid)
 
 
@@ -95,7 +96,7 @@ def has_connection(pid: int, source_port: int, destination_port: int | None = No
 
 
 def _find_owner_by_inode(
-    source: TcpAddress, destination: TcpAddress, node_by_pgid: Mapping[int, NodeId]
+    source: TcpAddress, destination: TcpAddress, node_by_pgid: Mapping[int, NodeId], own_users: Container[int]
 ) -> NodeId | NonNodeOwner:
     found = query_tcp_socket(source, destination)
     if found is None:
@@ -106,10 +107,10 @@ def _find_owner_by_inode(
                 return node
         # A node that closed the socket during the search must not pass as a client, and escape its partitions.
         if find_tcp_socket(source, destination) == found:
-            return NonNodeOwner.CLIENT if found.uid == os.geteuid() else NonNodeOwner.OTHER_USER
+            return NonNodeOwner.CLIENT if found.uid in own_users else NonNodeOwner.OTHER_USER
     elif found.uid == 0:  # either root, or a user that the kernel has forgotten
         return NonNodeOwner.CLOSED_BY_UNKNOWN_USER
-    if found.uid == os.geteuid() or any(_read_user(pid) == found.uid for pid, _ in _list_node_processes(node_by_pgid)):
+    if found.uid in own_users or any(_read_user(pid) == found.uid for pid, _ in _list_node_processes(node_by_pgid)):
         return NonNodeOwner.CLOSED
     return NonNodeOwner.CLOSED_BY_OTHER_USER
 

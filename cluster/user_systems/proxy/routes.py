@@ -82,7 +82,7 @@ class Entrance(NamedTuple):
 
     @property
     def is_direct(self) -> bool:
-        """Whether it stands for the server's own port on the host. No fault applies there, as without a namespace."""
+        """Whether it stands for the server's own port on the host. No fault applies to a client there."""
         return not self.network.owner and self.port != self.route.port
 
 

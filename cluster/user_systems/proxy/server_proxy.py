@@ -11,7 +11,8 @@ partitions of every server that it could be. The kernel may have forgotten its u
 server that faultline has started, whose own port is open to every user anyway. An attached server may trust faultline's
 user or host more than others.
 
-If the servers have private networks, no lookup is needed for them: each has its own entrances (see `routes`).
+A server with a private network needs no lookup, because it has its own entrances (see `routes`). The proxy also serves
+that server's own port on the host, and so keeps other users away from it.
 
 Faults and traffic counters are kept per link. This module handles TCP, and `datagrams` handles UDP.
 """
@@ -19,7 +20,7 @@ Faults and traffic counters are kept per link. This module handles TCP, and `dat
 import asyncio
 import socket
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from operator import attrgetter
 
@@ -52,6 +53,7 @@ class ServerProxy:
         tasks: The task group that runs the proxy's tasks. Call `close` before leaving it.
         rng: The random source for latency jitter, and for faults on a percentage of the connections.
         allow_other_users: Treat the processes of every local user as clients.
+        server_users: The IDs of the other users under which faultline runs servers. They are always admitted.
         private_networks: The network of each server that has one.
         tap: Set it to decode the connections.
 
@@ -66,6 +68,7 @@ class ServerProxy:
         now_us: Callable[[], Micros] = monotonic.now_us,
         *,
         allow_other_users: bool = False,
+        server_users: Collection[int] = (),
         private_networks: Iterable[Network] = (),
         tap: RequestTap | None = None,
     ) -> None:
@@ -75,6 +78,7 @@ class ServerProxy:
         self._rng = rng
         self._now_us = now_us
         self._allow_other_users = allow_other_users
+        self._server_users = server_users
         self._links = LinkTable(seed=rng.randrange(1 << 30))
         self._direct_links = LinkTable(seed=0)  # these have no faults, and their counters are not reported
         self._networks = {network.owner: network for network in (Network(), *private_networks)}
@@ -242,15 +246,17 @@ class ServerProxy:
         owner = await self._find_owner(source, entrance)
         if not is_identified(owner) and _has_ended_without_data(accepted):  # a check that the port is open
             return None
-        if refusal := self._find_refusal(owner, entrance.route):
+        if refusal := self._find_refusal(owner, entrance.route, is_shielded=bool(entrance.target_network.owner)):
             return refusal
-        table = self._select_links(entrance)
+        # Probes and the workload use the direct entrances. A server must not escape its faults through one.
+        is_spared = entrance.is_direct and isinstance(owner, NonNodeOwner)
+        table = self._direct_links if is_spared else self._links
         links = table.get_both(CLIENT if isinstance(owner, NonNodeOwner) else owner, entrance.route.endpoint)
         self._limit_held_retries(links[0])
         if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX and not self._evict_abandoned(links[0]):
             return Refusal.CONNECTION_LIMIT
-        # Probes and the workload use the direct entrances.
-        create = partial(DecodedConnection, self._tap) if self._tap and not entrance.is_direct else ServerConnection
+        may_be_server = not entrance.target_network.owner or bool(self._list_host_groups())
+        create = partial(DecodedConnection, self._tap) if self._tap and not is_spared else ServerConnection
         return create(
             table,
             links,
@@ -260,16 +266,17 @@ class ServerProxy:
             self._now_us,
             self._dial,
             self._front_end.connections.remove,
-            is_identified=is_identified(owner) or bool(entrance.target_network.owner),
+            is_identified=is_identified(owner) or is_spared or not may_be_server,
         )
 
-    def _find_refusal(self, owner: NodeId | NonNodeOwner, route: Route) -> Refusal | None:
+    def _find_refusal(self, owner: NodeId | NonNodeOwner, route: Route, *, is_shielded: bool = False) -> Refusal | None:
+        """`is_shielded` means that other users have no way around the proxy."""
         if self._allow_other_users:
             return None
         match owner:
             case NonNodeOwner.OTHER_USER | NonNodeOwner.CLOSED_BY_OTHER_USER:
                 return Refusal.OTHER_USER
-            case NonNodeOwner.CLOSED_BY_UNKNOWN_USER if route.is_attached:
+            case NonNodeOwner.CLOSED_BY_UNKNOWN_USER if route.is_attached or is_shielded:
                 return Refusal.UNKNOWN_USER
             case NonNodeOwner.UNKNOWN:
                 return Refusal.UNKNOWN_OWNER
@@ -304,16 +311,21 @@ class ServerProxy:
 
         If no server matches, but a server started or exited during the lookup, try again.
         """
-        if entrance.network.owner or entrance.is_direct:  # a server's own port is open to every user
-            return entrance.network.owner or NonNodeOwner.CLIENT
+        if entrance.network.owner:
+            return entrance.network.owner
+        destination = (HOST, entrance.port)
         while True:
             groups = self._groups
+            on_host = self._list_host_groups()
             try:
-                owner = await asyncio.to_thread(find_owner, source, (HOST, entrance.port), groups)
+                owner = await asyncio.to_thread(find_owner, source, destination, on_host, self._server_users)
             except OSError:  # out of descriptors
                 return NonNodeOwner.UNKNOWN
             if groups is self._groups or not isinstance(owner, NonNodeOwner):
                 return owner
+
+    def _list_host_groups(self) -> dict[int, NodeId]:
+        return {group: server for group, server in self._groups.items() if server not in self._networks}
 
     async def _find_sender(self, port: int) -> NodeId | NonNodeOwner:
         return await asyncio.to_thread(find_udp_owner, port, self._groups)

@@ -169,6 +169,8 @@ class _Keeper:
 
     def _execute(self, request: _Request) -> list[int]:
         match request:
+            case _Enter(node=node) if node not in self._networks and not self._volume_sizes:
+                return []  # nothing differs for this process, and a user namespace would break its setuid programs
             case _Enter(node=node):
                 return [os.dup(descriptor) for descriptor in self._mounts + self._networks.get(node, [])]
             case _ResizeVolume(node=node, size_bytes=size_bytes):

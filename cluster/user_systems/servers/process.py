@@ -5,6 +5,7 @@ group, so it never mistakes a server's connection for a client's.
 """
 
 import os
+import pwd
 from collections.abc import Container
 from functools import partial
 from pathlib import Path
@@ -21,6 +22,7 @@ from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
 from cluster.runtime.platform.packet_drops import supports_packet_drops
 from cluster.runtime.platform.socket_owners import list_listening_ports, list_udp_ports, supports_socket_lookup
+from cluster.server_file.host import switches_user
 from cluster.server_file.tokens import add_parts
 from cluster.telemetry.control import SetRate
 from cluster.telemetry.event_types.traffic import TrafficCounted
@@ -75,9 +77,8 @@ def run(payload: bytes) -> None:
     run_router(spec, ServerRouter)
 
 
-def _list_private_nodes(spec: control.RouterSpec) -> list[NodeId]:
-    is_private = spec.options.servers is not None and spec.options.servers.has_private_networks
-    return [server.node for server in spec.servers if is_private and not server.is_attached]
+def _list_private_nodes(spec: control.RouterSpec) -> tuple[NodeId, ...]:
+    return spec.options.servers.private_nodes if spec.options.servers else ()
 
 
 class ServerRouter:
@@ -107,6 +108,7 @@ class ServerRouter:
             tasks,
             router.create_rng("network"),
             allow_other_users=file.allow_other_users,
+            server_users={pwd.getpwnam(server.user).pw_uid for server in spec.servers if switches_user(server)},
             private_networks=networks,
             tap=self._tap if file.is_application else None,
         )
@@ -137,7 +139,7 @@ class ServerRouter:
             self._proxy.datagrams.used_ports,
             outbox,
             lookups=[network.open_lookup() for network in (Network(), *networks) if supports_socket_lookup()],
-            has_private_networks=bool(_list_private_nodes(spec)),
+            has_private_networks=file.has_private_networks,
         )
         self._finish_request_id: int | None = None
         for route in routes:
