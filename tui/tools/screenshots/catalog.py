@@ -150,6 +150,12 @@ TERMINAL_SHOTS = (
         ),
         size=(100, 22),
     ),
+    TerminalShot(
+        "zones",
+        "live --zones three-regions",
+        (Cue(_HAS_LEADER, 2, ":transfer us\r"), Cue("q Quit", 12)),  # until the clients' medians follow the transfer
+        size=(100, 26),
+    ),
     TerminalShot("menu", "menu", (Cue(r"1 of \d+", 3),)),
     TerminalShot("drill", "drill stale-lock-holder --seed 7", (Cue("PAGE", 1),)),
     TerminalShot("server-drill", "drill postgres --cause bad_release --seed 1", (Cue("PAGE", 3),)),
