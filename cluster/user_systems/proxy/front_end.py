@@ -24,7 +24,7 @@ class Refusal(StrEnum):
     """Why the proxy reset or refused a new connection, other than for a fault."""
 
     OTHER_USER = "other_user"
-    UNKNOWN_USER = "unknown_user"  # the caller of an attached server closed its socket before the lookup
+    UNKNOWN_USER = "unknown_user"  # the caller of an attached or private server closed its socket before the lookup
     UNKNOWN_OWNER = "unknown_owner"  # the caller could not be identified
     UNKNOWN_SENDER = "unknown_sender"  # of a datagram, which could therefore be crossing a partition
     CONNECTION_LIMIT = "connection_limit"
