@@ -7,11 +7,12 @@ from cluster.server_file.model import Server
 from cluster.telemetry.applications.activity import Activity
 from cluster.telemetry.applications.work import RequestKind, StruckRequest, Work, select_telling
 from cluster.text.phrases import format_count, join_words
-from cluster.user_systems.application.declarations import Declarations, quote_optional
+from cluster.user_systems.application.declarations import Declarations, quote_expected, quote_optional
 from cluster.user_systems.application.faults import DAMAGING_VERBS, FaultHistory
 from cluster.user_systems.application.habits import Roles, is_gate
 from cluster.user_systems.application.kinds import RECURRING_MIN
 from cluster.user_systems.application.patterns import Pattern
+from cluster.user_systems.application.redirects import list_dead_ends, list_turned_away
 
 SUCCESSES_MIN: Final = 10  # a run with fewer successful requests or operations is vacuous
 
@@ -53,7 +54,9 @@ class Evidence(NamedTuple):
             reason = "every fault came after the last request, so none could affect the application"
             hint = 'use `faultline app`, which aims at each request, or repeat the work with on_exit = "restart"'
             return Vacuity(reason, hint)
-        return None if self.is_cell else self._explain_untested_kind()
+        if self.is_cell:
+            return None
+        return self._explain_untested_kind() or self._explain_redirects()
 
     def _explain_untested_kind(self) -> Vacuity | None:
         """The reads of an application can succeed, although every write that its checks are about fails."""
@@ -69,6 +72,20 @@ class Evidence(NamedTuple):
                 reason = f"{kind} only ever got {join_words(errors, 'or')}, so it was not tested"
                 line = quote_optional(activity.target, [activity.shape])
                 return Vacuity(reason, f"make it succeed or, if the application may do without it, {line}")
+        return None
+
+    def _explain_redirects(self) -> Vacuity | None:
+        declarations = Declarations(self.servers)
+        roles = Roles(self.servers, self.work)
+        kinds = [each for each in roles.list_judged() if each.shape and each.caller in roles.drivers]
+        for kind in list_turned_away(kinds):
+            answers = list_dead_ends(kind)
+            is_expected = any(declarations.is_expected(kind.target, answer) for answer in answers)
+            if is_expected or declarations.is_optional(*kind.key):
+                continue
+            subject = f"`{kind.shape}` from {kind.caller} to {kind.target}"
+            reason = f"{subject} only ever got {join_words(answers, 'or')}, so it was not tested"
+            return Vacuity(reason, f"make it succeed or, if that is a success, {quote_expected(kind.target, answers)}")
         return None
 
     def _explain_lack_of_work(self) -> Vacuity | None:

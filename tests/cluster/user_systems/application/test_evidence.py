@@ -100,6 +100,36 @@ def test_kind_that_only_gets_errors_beside_working_ones_is_untested(status, decl
     assert stage.weigh().list_notes()[0].endswith(f"`POST /orders` from user to api failed 10 times: {status} X")
 
 
+@pytest.mark.parametrize(
+    ("request_line", "location", "has_other_work", "is_untested"),
+    [
+        ("POST /orders", "/accounts/login/?next=/orders", False, True),
+        ("POST /orders", "/users/sign_in", True, True),
+        ("POST /orders", "/error", True, True),
+        ("GET /orders", "https://sso.example.com/oauth2/authorize", False, True),
+        ("GET /orders", "/login", True, False),  # the first step of each visit
+        ("POST /logout", "/login", True, False),
+        ("POST /register", "/login", False, False),
+        ("POST /orders", "/thanks", False, False),
+        ("POST /orders", "/authors/7", False, False),
+    ],
+)
+def test_redirects_to_a_login_or_an_error_page_are_no_work(request_line, location, has_other_work, is_untested):
+    def find_vacuity(**declared):
+        stage = Stage(declared={"api": declared})
+        stage.http(request_line, 302, count=10, header=f"Location: {location}")
+        stage.http("GET /login", 200, count=10 if is_untested else 0)  # the driver follows the redirect
+        stage.http("POST /cart", 200, count=10 if has_other_work else 0)
+        return stage.weigh().find_vacuity()
+
+    vacuity = find_vacuity()
+    assert bool(vacuity) == is_untested
+    if vacuity:
+        assert vacuity.reason.startswith(f"`{request_line}` from user to api only ever got 302 to ")
+        assert 'add `expect_status = ["302 to ' in vacuity.hint
+        assert find_vacuity(expected_statuses=("302",)) is None
+
+
 def test_kinds_are_bounded_and_every_request_still_counts():
     stage = Stage()
     for number in range(2 * KINDS_MAX):
