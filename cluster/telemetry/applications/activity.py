@@ -46,6 +46,8 @@ class Activity(msgspec.Struct, kw_only=True):
         successes_before, successes_after: How many came before the first fault, and how many since the last one.
         failures_after: The failures of requests that were sent after the last fault.
         may_be_waiting: Whether any request of `caller` has no result yet. In undecoded traffic, that can always be so.
+        is_unanswered: Whether a request that may be a long poll, or wait for a lock, has timed out or is being held.
+        was_held: Whether one had already gone unanswered when the first fault began.
         usual: The first good answer that has recurred, or else the only one before the first fault, or "".
         new_writes, tasks: Of a table, see `NewWork`.
     """
@@ -65,6 +67,8 @@ class Activity(msgspec.Struct, kw_only=True):
     successes_after: int = 0
     failures_after: int = 0
     may_be_waiting: bool = False
+    is_unanswered: bool = False
+    was_held: bool = False
     usual: str = ""
     new_writes: int = 0
     tasks: int = 0
@@ -96,6 +100,7 @@ class Habit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         statuses: The other answers on which it may end, such as the refusal of a shop that has sold out.
         others: Those that it gets at times.
         may_fail: Whether any of them is a failure.
+        may_wait: Whether it may go unanswered for good, although it `is_steady`.
         is_lasting: Whether a run without faults has shown that it still works at the end.
         share: Its successes for each success of the drivers, or 0 if that is unknown.
     """
@@ -115,6 +120,7 @@ class Habit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     statuses: tuple[str, ...] = ()
     others: tuple[str, ...] = ()
     may_fail: bool = False
+    may_wait: bool = False
     is_lasting: bool = False
     share: float = 0.0
 

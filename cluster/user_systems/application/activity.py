@@ -1,6 +1,6 @@
 """`ActivityTally`: keeps the `Activity` of each kind of real request, and of each table that sends any."""
 
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping, Sequence
 from copy import copy
 from typing import Final
 
@@ -8,15 +8,20 @@ from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.applications.activity import Activity, AnswerOutcome, AnswerPace, Pace
-from cluster.telemetry.applications.work import RequestKind
+from cluster.telemetry.applications.work import NO_RESPONSE, RequestKind
 from cluster.user_systems.application.faults import FaultHistory
-from cluster.user_systems.application.kinds import RECURRING_MIN
+from cluster.user_systems.application.kinds import RECURRING_MIN, KindState
 from cluster.user_systems.application.new_work import NewWork
 
 NOTHING: Final = "nothing"  # the answer to a poll that has found no work, unless a driver has sent it
 SUCCESS: Final = "success"  # any good response but HTTP's
 STATUSES_MAX: Final = 32  # HTTP has few more in use; a database's errors and the targets of redirects can all differ
 REST_FACTOR: Final = 1.5  # a loop's next pause can be somewhat longer than any so far
+
+
+def is_regular(pace: Pace) -> bool:
+    """The queries of a program's start come in a quick burst, and then not again."""
+    return pace.count >= RECURRING_MIN and pace.count * pace.longest_gap_us >= SECOND
 
 
 class ActivityTally:
@@ -103,28 +108,31 @@ class ActivityTally:
         driven_us = max((each.tries.last_us for each in activities if each.caller in drivers), default=now_us)
         for activity in activities:
             pace = activity.answers
-            # The queries of a program's start come in a quick burst, and then not again.
-            is_regular = pace.count >= RECURRING_MIN and pace.count * pace.longest_gap_us >= SECOND
             rest_us = round(REST_FACTOR * pace.longest_gap_us)
             wanted_us = activity.tries.last_us if activity.caller in drivers else driven_us
             is_overdue = self._faults.first_us - rest_us <= pace.last_us < wanted_us - rest_us
-            if activity.shape and activity.successes_before and is_regular and is_overdue:
+            if activity.shape and activity.successes_before and is_regular(pace) and is_overdue:
                 yield activity
 
     def summarize(
         self,
-        waiting: Iterable[RequestKind],
-        waiting_tables: Container[str],
+        kinds: Sequence[KindState],
+        standbys: Container[KindState],
         new_work: Mapping[str, NewWork],
         now_us: Micros,
     ) -> tuple[Activity, ...]:
-        """`waiting` has the kinds of the blocking reads that have no response yet."""
+        waiting_tables = {kind.counts.caller for kind in kinds if kind.waiting or kind.counts.purpose == "undecoded"}
         for activity in self._activities.values():
             activity.may_be_waiting = activity.caller in waiting_tables
-        for kind in waiting:
-            for activity in self._find(kind):
-                self._extend(activity.tries, now_us)
-                self._extend(activity.answers, now_us)
+        for kind in kinds:
+            if kind.waiting and kind.blocks != "no":
+                for activity in self._find(kind.counts):
+                    self._extend(activity.tries, now_us)
+                    self._extend(activity.answers, now_us)
+            if kind.counts.is_work and (own := self._activities.get(kind.counts.key)):
+                may_be_poll = kind.blocks == "maybe" or (kind.blocks == "no" and kind in standbys)
+                own.is_unanswered = may_be_poll and (kind.error == NO_RESPONSE or kind.is_held(now_us))
+                own.was_held = kind.was_held
         for table, work in new_work.items():
             if whole := self._activities.get((table, "", "")):
                 whole.new_writes = work.new_writes

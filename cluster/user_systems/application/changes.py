@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.applications.activity import Activity, Baseline, Habit, Pace
-from cluster.telemetry.applications.work import Work
+from cluster.telemetry.applications.work import NO_RESPONSE, Work
 from cluster.text.phrases import join_words
 from cluster.user_systems.application.activity import NOTHING, SUCCESS
 from cluster.user_systems.application.declarations import Declarations, quote_expected, quote_optional
@@ -43,6 +43,7 @@ class Symptom(Enum):
     IDLE_WORKER = auto()  # it sends requests, but does no work
     SILENT_DRIVER = auto()
     GAVE_UP = auto()
+    UNANSWERED = auto()  # its requests only wait, as a long poll or a standby may
     DROPPED = auto()
     SLOW = auto()
 
@@ -128,6 +129,7 @@ class Comparison:
         yield from map(self._compare_worker, workers)
         yield from map(self._compare_driver, drivers)
         yield from (self._compare_answers(habit) for habit in kinds if not habit.is_driver)
+        yield from map(self._compare_waits, kinds)
         yield from self._describe_dropped(list(filter(self._is_dropped, kinds)))
         yield from map(self._compare_rate, workers)
 
@@ -391,7 +393,34 @@ class Comparison:
     def _count_done(self, habit: Habit, window: Counter[Key]) -> int:
         return window[habit.key] + sum(window[each.key] for each in self._list_substitutes(habit))
 
-    # ---- kinds of request that are no longer sent -------------------------------------------------------------------
+    # ---- kinds of request that are no longer answered, or no longer sent --------------------------------------------
+
+    def _compare_waits(self, habit: Habit) -> Change | None:
+        """On the wire, a route that hangs looks like a long poll with nothing to get, or like the wait for a lock."""
+        activity = self._find(habit)
+        if not habit.is_steady or habit.may_wait or not activity.is_unanswered:
+            return None
+        if not self._has_kept_up(activity.tries, habit) or self._declarations.is_expected(habit.target, NO_RESPONSE):
+            return None
+        if any(self._is_still_answered(habit, each) for each in (activity, *self._list_substitutes(habit))):
+            return None
+        has_exited = self._has_exited(habit)
+        if has_exited:
+            symptom = f"{habit.caller} ended before recovery was seen: {habit.describe()} still got no response"
+        else:
+            symptom = f"{self._when}, {habit.describe()} still gets no response"
+        text = f"{symptom} ({self._otherwise}, it was answered)"
+        line = quote_optional(habit.target, [habit.shape])
+        remedy = f"that is a bug, unless it is a long poll or waits for a lock: then {line}"
+        return Change(Symptom.UNANSWERED, habit, text, remedy, activity.successes.last_us, is_final=has_exited)
+
+    def _is_still_answered(self, habit: Habit, activity: Activity) -> bool:
+        """A long poll may run dry once the drivers stop. But a driver can also have stopped because it waits."""
+        answered_us = max(activity.successes.last_us, self._find_accepted_us(habit, activity))
+        has_producer_exited = any(name in self._moment.finished for name in self._roles.drivers - {habit.caller})
+        if habit.is_driver and not has_producer_exited and not self._has_exited(habit):
+            return self._is_current(answered_us, habit)
+        return self._has_kept_up(Pace(last_us=answered_us), habit)
 
     def _is_dropped(self, habit: Habit) -> bool:
         if not habit.is_steady or self._has_exited(habit):

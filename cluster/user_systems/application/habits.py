@@ -18,7 +18,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.server_file.model import Server
 from cluster.telemetry.applications.activity import Activity, Baseline, Habit, Pace
 from cluster.telemetry.applications.work import Work
-from cluster.user_systems.application.activity import NOTHING, REST_FACTOR, STATUSES_MAX
+from cluster.user_systems.application.activity import NOTHING, REST_FACTOR, STATUSES_MAX, is_regular
 from cluster.user_systems.application.declarations import Declarations
 from cluster.user_systems.application.faults import FaultHistory
 from cluster.user_systems.application.kinds import RECURRING_MIN, generalize
@@ -202,7 +202,8 @@ def presume_habits(
         if is_on_trial and activity.caller in roles.workers:
             habit = replace(habit, share=_presume_share(activity, driven_before))
         if habit.shape:
-            habits.append(replace(habit, is_steady=_may_be_dropped(activity, habit, faults, has_control=has_control)))
+            is_steady = _may_be_dropped(activity, habit, roles, faults, has_control=has_control)
+            habits.append(replace(habit, is_steady=is_steady, may_wait=activity.was_held and not has_control))
         elif habit.is_driver and habit.caller in finished:
             if has_control and faults.has_begun and _may_have_given_up(activity, faults):
                 habits.append(replace(habit, exits=True))
@@ -227,11 +228,14 @@ def _may_have_given_up(driver: Activity, faults: FaultHistory) -> bool:
     return driver.has_ended_in_error or has_met_fault or faults.to_lab_us(last.first_us) >= faults.first_us
 
 
-def _may_be_dropped(activity: Activity, habit: Habit, faults: FaultHistory, *, has_control: bool) -> bool:
-    """Return whether a fault could be the reason if this kind of request is not sent again."""
+def _may_be_dropped(activity: Activity, habit: Habit, roles: Roles, faults: FaultHistory, *, has_control: bool) -> bool:
+    """Return whether a fault could be the reason if this kind of request is not sent or not answered again."""
     has_met_fault = faults.has_begun and faults.to_lab_us(activity.tries.last_us) >= faults.first_us - habit.rest_us
     has_recurred = activity.successes.count >= RECURRING_MIN
+    is_troubled = activity.has_ended_in_error or activity.is_unanswered
     if has_control:
-        return has_met_fault and (has_recurred or activity.has_ended_in_error)
-    # A driver can move on to other requests, and a cache can become warm. But neither does so just after an error.
-    return has_met_fault and has_recurred and activity.has_ended_in_error
+        return has_met_fault and (has_recurred or is_troubled)
+    # A driver can move on to other requests, and without drivers the work can run out. But not just after an error.
+    is_driven = bool(roles.drivers) and not habit.is_driver
+    was_regular = activity.successes_before >= RECURRING_MIN and is_regular(activity.successes)
+    return has_met_fault and has_recurred and (is_troubled or (is_driven and was_regular))

@@ -6,11 +6,12 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from cluster.commands.targets import without_port
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.applications.work import RequestKind
 from cluster.user_systems.decoding.model import Blocking
 
 RECURRING_MIN: Final = 3  # fewer requests of a kind may be a login or another first step
+LONG_POLL_MIN_US: Final[Micros] = 100 * MS  # on one machine, a server that has the answer takes far less time
 
 
 def generalize(shape: str) -> str:
@@ -68,6 +69,10 @@ class KindState:
     is_startup: bool = True  # whether each request has only repeated one of its caller's first start
     has_found_data: bool = False
     has_found_nothing: bool = False
+
+    def is_held(self, now_us: Micros) -> bool:
+        """Return whether a request has been waiting for as long as a long poll does."""
+        return any(now_us - attempt.sent_us >= LONG_POLL_MIN_US for attempt in self.waiting)
 
     def copy_counts(self) -> RequestKind:
         return replace(self.counts, statuses=dict(self.counts.statuses), errors=dict(self.counts.errors))

@@ -32,14 +32,13 @@ from cluster.telemetry.event_types.traffic import ALL_CLIENTS
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.user_systems.application.activity import NOTHING, SUCCESS, ActivityTally
 from cluster.user_systems.application.faults import RESTARTING_VERBS, FaultHistory
-from cluster.user_systems.application.kinds import Aftermath, Attempt, KindState, Route, generalize
+from cluster.user_systems.application.kinds import LONG_POLL_MIN_US, Aftermath, Attempt, KindState, Route, generalize
 from cluster.user_systems.application.new_work import NewWork
 from cluster.user_systems.application.stalls import list_failing, list_stalled, list_standbys
 from cluster.user_systems.decoding.model import LOGIN, Blocking, Request, RequestEvent
 
 # A caller that closes its socket sooner has not timed out: it ignores the response, or has closed only one half.
 _TIMEOUT_MIN_US: Final[Micros] = 200 * MS
-_LONG_POLL_MIN_US: Final[Micros] = 100 * MS  # on one machine, a server that has the answer takes far less time
 _GENERAL_KINDS_MAX: Final = 100  # one for each command that an application uses
 
 _NO_CONNECTION: Final = "no connection"
@@ -81,7 +80,7 @@ class WorkTally:
         for kind in self._kinds.values():
             if is_first:
                 kind.was_timing_out = kind.error == NO_RESPONSE
-                kind.was_held |= any(event.at_us - each.sent_us >= _LONG_POLL_MIN_US for each in kind.waiting)
+                kind.was_held |= kind.is_held(event.at_us)
             kind.counts.after = 0
             kind.counts.relapses = 0
             kind.aftermath = Aftermath()
@@ -250,7 +249,7 @@ class WorkTally:
         if attempt.kind is None or attempt.is_counted or not self.is_counting:
             return False
         attempt.is_counted = True
-        if not self.faults.has_begun and now_us - attempt.sent_us >= _LONG_POLL_MIN_US:
+        if not self.faults.has_begun and now_us - attempt.sent_us >= LONG_POLL_MIN_US:
             attempt.kind.slow_before += 1
         return True
 
@@ -323,14 +322,12 @@ class WorkTally:
         for attempt, struck in self._strikes:
             strikes.append(replace(struck, is_empty_poll=attempt.is_empty and attempt.is_poll))
         standbys = [] if self._is_repro_13 else list_standbys(kinds)
-        waiting = [kind.counts for kind in kinds if kind.waiting and kind.blocks != "no"]
-        waiting_tables = {kind.counts.caller for kind in kinds if kind.waiting or kind.counts.purpose == "undecoded"}
         return Work(
             kinds=tuple(kind.copy_counts() for kind in kinds),
             strikes=tuple(dict.fromkeys(strikes)),
             stalled=list_stalled(kinds, standbys, now_us) if self.faults.has_begun else (),
             failing=() if self.faults.has_begun else list_failing(kinds, standbys, now_us),
-            activities=self._activities.summarize(waiting, waiting_tables, self._new_work, now_us),
+            activities=self._activities.summarize(kinds, standbys, self._new_work, now_us),
             has_faults=self.faults.has_begun,
             has_met_fault=any(kind.has_met_fault for kind in working),
             startup=tuple(kind.counts.key for kind in kinds if kind.is_startup),

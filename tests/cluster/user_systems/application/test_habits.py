@@ -279,6 +279,23 @@ def test_request_must_be_sent_again(back_s, is_changed):
     assert result == (expected if is_changed else "")
 
 
+def test_regular_request_that_stops_without_an_error_is_unexplained_without_a_control():
+    result, _ = end(run_until_fault(serve), order)
+    assert result.startswith("90 s after the last fault, api has not sent `GET /cache` to standby again")
+
+
+def test_requests_of_a_start_may_stop_without_a_control():
+    stage = Stage()
+    play(stage, order, 12)
+    stage.http("GET /config", 200, count=5, source=API, target=STANDBY)
+    stage.fault(for_s=0.5)
+    assert end(stage, order)[0] == ""
+
+
+def test_driver_may_move_on_to_other_requests_without_a_control():
+    assert end(run_until_fault(order_and_read), order)[0] == ""
+
+
 @pytest.mark.parametrize("declared", [{"is_optional": True}, {"optional_requests": ("GET /cache",)}])
 def test_optional_request_may_stay_away(declared):
     assert end(strike(serve, declared={"standby": declared}), order) in [("", 12), ("", 13)]
@@ -299,6 +316,73 @@ def test_control_run_shows_whether_a_request_ends_by_itself(control_until_s, is_
     stage = run_until_fault(serve)
     result, waited_s = end(stage, order, control)
     assert (bool(result), waited_s < 30, stage.control_count) == (is_changed, not is_changed, 1)
+
+
+# ---- requests that only wait -----------------------------------------------------------------------------------------
+
+
+def order_and_read(stage):
+    order(stage)
+    stage.http("GET /report", 200)
+
+
+def order_and_time_out(stage):
+    order(stage)
+    stage.http("GET /report", None, after_s=1)
+
+
+def order_and_hang(stage):
+    order(stage)
+    stage.talk(b"GET /report HTTP/1.1\r\n\r\n")
+
+
+@pytest.mark.parametrize("reference", ["baseline", "control run", "none"])
+@pytest.mark.parametrize("hang", [order_and_time_out, order_and_hang])
+@pytest.mark.parametrize("answered_after_fault", [0, 1])
+def test_get_that_hangs_while_other_requests_work_is_unexplained(reference, hang, answered_after_fault):
+    stage = strike(order_and_read) if reference == "baseline" else run_until_fault(order_and_read)
+    play(stage, order_and_read, answered_after_fault)
+    result, _ = end(stage, hang, order_and_read if reference == "control run" else None)
+    assert "after the last fault, `GET /report` from user to api still gets no response" in result
+    assert result.endswith('add `optional = ["GET /report"]` to [server.api]')
+
+
+def test_get_may_hang_if_it_is_optional():
+    stage = run_until_fault(order_and_read, declared={"api": {"optional_requests": ("GET /report",)}})
+    assert end(stage, order_and_time_out)[0] == ""
+
+
+def test_get_may_hang_for_a_while():
+    def act(stage):
+        (order_and_read if stage.since_fault_s > 40 else order_and_time_out)(stage)
+
+    assert end(run_until_fault(order_and_read), act)[0] == ""
+
+
+@pytest.mark.parametrize("wait", [order_and_time_out, order_and_hang])
+def test_control_run_shows_that_a_long_poll_has_used_up_its_backlog(wait):
+    def control(stage):
+        (order_and_read if stage.now_us < 7 * SECOND else wait)(stage)
+
+    stage = run_until_fault(order_and_read)
+    assert (end(stage, wait, control)[0], stage.control_count) == ("", 1)
+
+
+def test_long_poll_may_go_unanswered_once_the_driver_has_finished():
+    stage = run_until_fault(lambda stage: (order(stage), stage.http("GET /jobs", 200, source=STANDBY)))
+    stage.http("GET /ping", 200, source=WORKER, target=STANDBY)
+    stage.exit(0)
+    assert end(stage, lambda stage: stage.talk(b"GET /jobs HTTP/1.1\r\n\r\n", source=STANDBY))[0] == ""
+
+
+def test_control_run_shows_that_a_request_with_one_success_waits_for_no_lock():
+    def act(stage):
+        order(stage)
+        stage.http("POST /refunds", 200)
+
+    stage = run_until_fault(act, rounds=1)
+    result, _ = end(stage, lambda stage: (order(stage), stage.http("POST /refunds", None, after_s=1)), control=act)
+    assert "`POST /refunds` from user to api still gets no response" in result
 
 
 # ---- answers ---------------------------------------------------------------------------------------------------------

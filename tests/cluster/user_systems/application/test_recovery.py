@@ -213,20 +213,21 @@ def test_timeouts_of_a_get_are_failures_unless_it_looks_like_a_long_poll(usual_s
     assert bool(stage.end(lambda: stage.http("GET /events", None, after_s=5))) == is_dead
 
 
-@pytest.mark.parametrize("sign", ["held", "other requests"])
-def test_long_poll_that_began_with_a_backlog_may_go_unanswered(sign):
+@pytest.mark.parametrize("was_held", [True, False])
+def test_long_poll_that_began_with_a_backlog_is_no_violation(was_held):
     stage = Stage()
     stage.http("GET /events", 200, count=3)
-    if sign == "held":
+    if was_held:
         stage.talk(b"GET /events HTTP/1.1\r\n\r\n")
         stage.sleep(1)
     stage.fault()
 
     def drive():
-        stage.http(ORDER, 200, count=sign == "other requests")
+        stage.http(ORDER, 200)
         stage.http("GET /events", None, after_s=5)
 
-    assert (stage.end(drive), stage.doubt) == ("", "")
+    assert stage.end(drive) == ""
+    assert (stage.doubt == "") == was_held
 
 
 @pytest.mark.parametrize(("before", "status"), [(12, 500), (400, 500), (12, 200), (400, 200)])
