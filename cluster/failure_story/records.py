@@ -39,7 +39,8 @@ class Operation(NamedTuple):
 class StoryRecords:
     """Add a run's events in order. The history can come between or after them."""
 
-    def __init__(self, items: Iterable[events.Event | HistoryLine] = ()) -> None:
+    def __init__(self, items: Iterable[events.Event | HistoryLine] = (), requests_max: int = _RECORDS_MAX) -> None:
+        self._requests_max = requests_max
         self.opened: events.LabOpened | None = None
         self.context = deque[events.Event](maxlen=_RECORDS_MAX)
         self.crashes = deque[traffic.CrashObserved](maxlen=_RECORDS_MAX)
@@ -107,9 +108,9 @@ class StoryRecords:
         self.requests.update((record.id, record) for record in event.records)
         self.has_undecoded_traffic |= bool(event.undecoded)
         self.has_pushed_data |= bool(event.pushed)
-        self.lacks_requests |= bool(event.skipped) or len(self.requests) > _RECORDS_MAX
-        if len(self.requests) > _RECORDS_MAX:
-            self.requests = dict(list(self.requests.items())[_RECORDS_MAX // 2 :])
+        self.lacks_requests |= bool(event.skipped) or len(self.requests) > self._requests_max
+        if len(self.requests) > self._requests_max:
+            self.requests = dict(list(self.requests.items())[self._requests_max // 2 :])
 
     def _add_stderr(self, lines: Sequence[traffic.StderrLine]) -> None:
         for line in lines:

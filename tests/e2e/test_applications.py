@@ -4,7 +4,7 @@ import pytest
 
 import faultline
 from cluster.telemetry.event_types.traffic import PHASE_FAILED
-from tests.e2e.shop import check_table, describe_shop
+from tests.e2e.shop import check_table, describe_shop, describe_store
 from tests.e2e.test_servers import finish, start_text
 from tests.programs import require
 from tests.tui.modes.own.test_servers import UI
@@ -38,6 +38,14 @@ async def test_failed_check_keeps_both_streams(labs):
     check = check_table("audit", "echo old call >&2; echo charged twice", "precheck = false")
     status = (await finish(await start_text(labs, describe_shop(check)))).checks["audit"]
     assert (status.evidence, status.output.stderr.head) == ("charged twice", ("old call",))
+
+
+@pytest.mark.parametrize(("line", "state"), [("tail", "unknown"), ("head", "violated")])
+async def test_check_that_names_only_the_last_work_of_a_stopped_driver_is_undecided(labs, line, state):
+    lab = await start_text(labs, describe_store(line + " -1 {store.data}/stored"))
+    await lab.until(lambda view: view.traffic.counts.answered >= 10)
+    status = (await finish(lab)).checks["no-phantoms"]
+    assert (status.state, "stopped a driver" in status.evidence) == (state, state == "unknown")
 
 
 async def test_check_that_fails_at_first_ends_the_run_before_a_driver_starts(labs):

@@ -25,9 +25,10 @@ from cluster.failure_story.records import StoryRecords
 from cluster.telemetry.event_types.requests import RequestRecord
 from cluster.telemetry.event_types.traffic import DriverStopped
 from cluster.telemetry.events import FaultBegan, FaultEnded
-from cluster.text.phrases import join_words
+from cluster.text.phrases import join_words, shorten
 
 _FINDINGS_MAX = 16  # a signal interrupts one piece of work in each thread, and few drivers have more threads
+_EVIDENCE_CHARS_MAX = 80  # so that the advice after it is not cut off
 _WORK_MAX_US: Micros = 5 * SECOND  # a driver that has sent nothing for longer is idle
 _UNSEEN_WORK_US: Micros = 200 * MS  # a few round trips, for a driver whose own requests are not recorded
 _DELIVERY_US: Micros = 50 * MS  # in real time, a signal takes a moment to end a process
@@ -113,6 +114,20 @@ def suspect_stops(records: StoryRecords, check: str) -> StopSuspicion | None:
         owners = {word: work for word, work in owners.items() if set(work.unanswered) & set(named_by_id[word])}
     stops = tuple(dict.fromkeys(work.stop for work in owners.values()))
     return StopSuspicion(reach, stops, tuple(owners)) if stops else None
+
+
+def is_explained_by_stop(records: StoryRecords, check: str) -> bool:
+    """Return whether all findings of a failed check are about the work that a stop signal has interrupted."""
+    suspicion = suspect_stops(records, check)
+    return suspicion is not None and suspicion.reach is Reach.ALL
+
+
+def describe_stop_doubt(evidence: str) -> str:
+    """Say why a check that has found `evidence` is undecided."""
+    return (
+        f"it found `{shorten(evidence, _EVIDENCE_CHARS_MAX)}`, but perhaps only because faultline stopped a driver "
+        "between two steps; let the driver catch its stop signal, and finish its work"
+    )
 
 
 def _find_owner(works: Sequence[_LastWork], named: Sequence[RequestRecord]) -> _LastWork | None:

@@ -1,6 +1,7 @@
 """Runs one cell, and decides whether it has passed, has failed, or proves nothing."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Final, Literal, NamedTuple
 
 import msgspec
@@ -8,7 +9,12 @@ from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, Micros
-from cluster.failure_story.applications.driver_stops import Reach, suspect_stops
+from cluster.failure_story.applications.driver_stops import (
+    Reach,
+    describe_stop_doubt,
+    is_explained_by_stop,
+    suspect_stops,
+)
 from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.applications.work import Work
 from cluster.telemetry.display.check_names import display_check
@@ -21,7 +27,7 @@ from cluster.user_systems.application.habits import learn_habits
 from cluster.user_systems.application.observation import WINDOW_US
 from cluster.user_systems.checking.problems import RECOVERY
 
-_LATER_STOP_US: Final[Micros] = 271 * MS  # irregular, so that it falls into another part of a driver's loop
+LATER_STOP_US: Final[Micros] = 271 * MS  # irregular, so that it falls into another part of a driver's loop
 _HARMLESS_PAUSE_US: Final[Micros] = MS
 
 
@@ -55,8 +61,11 @@ class Trial(NamedTuple):
 def try_cell(runner: Runner, fault: Fault) -> Trial:
     try:
         run = runner.run_cell(fault)
+        stop_later = partial(runner.run_cell, replace(fault, tail_us=fault.tail_us + LATER_STOP_US))
         if _list_blamed_on_stop(run):
-            run = runner.run_cell(replace(fault, tail_us=fault.tail_us + _LATER_STOP_US))
+            run = stop_later()
+        elif run.strike and (doubt := find_stop_doubt(run, stop_later)):
+            return Trial(CellResult(state="unknown", reason=doubt))
         result = judge_run(runner.file, run)
         if result.state == "fail" and (repeater := _find_repeating_driver(runner.file, run)):
             result, control = _rule_out_restarted_driver(runner, fault, Trial(result, run), repeater)
@@ -100,11 +109,7 @@ def judge_run(file: ServerFile, run: Run) -> CellResult:
 
 def _list_doubts(file: ServerFile, run: Run, blamed_on_stop: list[str], exited: tuple[str, ...]) -> Iterator[Finding]:
     if blamed_on_stop:
-        reason = (
-            f"{blamed_on_stop[0]} failed, but perhaps only because faultline stopped a driver between two steps; "
-            "let the driver catch its stop signal, and finish its work"
-        )
-        yield Finding(FindingKind.UNEXPLAINED, reason)
+        yield Finding(FindingKind.UNEXPLAINED, _describe_stop_doubt(run, blamed_on_stop[0]))
     if run.unrecovered:
         yield Finding(FindingKind.UNEXPLAINED, run.unrecovered.evidence)
     if run.verdict is not Verdict.PASS:
@@ -132,12 +137,27 @@ def _list_driver_errors(file: ServerFile, run: Run) -> Iterator[tuple[Server, Un
 
 def _list_blamed_on_stop(run: Run) -> list[str]:
     """Return the failed checks that name only the work which a driver's stop signal has interrupted."""
-    checks = []
-    for check in run.records.violations:
-        suspicion = suspect_stops(run.records, check)
-        if suspicion and suspicion.reach is Reach.ALL:
-            checks.append(check)
-    return checks
+    return [check for check in run.records.violations if is_explained_by_stop(run.records, check)]
+
+
+def find_stop_doubt(run: Run, stop_later: Callable[[], Run]) -> str:
+    """Return why the run is undecided if the drivers' stop signal explains all of its failures, or else "".
+
+    If a finding has no ID, as a wrong total has none, only the same run with a later signal can show that.
+    """
+    suspicions = {check: suspect_stops(run.records, check) for check in run.records.violations}
+    reaches = {suspicion and suspicion.reach for suspicion in suspicions.values()}
+    if not reaches or not reaches <= {Reach.ALL, Reach.UNKNOWN}:
+        return ""
+    if Reach.UNKNOWN in reaches:
+        later = stop_later()
+        if later.verdict is not Verdict.PASS or (run.strike and not later.strike):
+            return ""
+    return _describe_stop_doubt(run, next(iter(suspicions)))
+
+
+def _describe_stop_doubt(run: Run, check: str) -> str:
+    return f"{check}: {describe_stop_doubt(run.records.violations[check].evidence)}"
 
 
 def _find_repeating_driver(file: ServerFile, run: Run) -> str:

@@ -19,7 +19,7 @@ from cluster.telemetry.applications.work import Work
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.verdict import Finding, FindingKind, Verdict
 from cluster.user_systems.app_cells.exit_log import read_exit_log
-from cluster.user_systems.app_cells.judging import Trial, try_cell
+from cluster.user_systems.app_cells.judging import LATER_STOP_US, Trial, find_stop_doubt, try_cell
 from cluster.user_systems.app_cells.plan import Cell, build_plan
 from cluster.user_systems.app_cells.runs import Fault, Run, Runner
 from cluster.user_systems.app_cells.story import CellStory, Line, tell_story
@@ -123,6 +123,9 @@ class TableSweep:
         return None if table.stop else baseline
 
     def _judge_baseline(self, baseline: Run) -> Finding | None:
+        stop_later = partial(self._runner.run_baseline, self._options.work_us + LATER_STOP_US)
+        if doubt := find_stop_doubt(baseline, stop_later):
+            return Finding(FindingKind.UNEXPLAINED, f"without any fault, {doubt}")
         if story := build_failure_story(baseline.records):
             lines = tuple(Line("same", line.text) for line in story.lines)
             self.table.baseline_story = CellStory(story.headline, lines, story.advice)

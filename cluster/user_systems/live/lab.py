@@ -40,6 +40,7 @@ from cluster.user_systems.live.live_actions import LiveActions
 from cluster.user_systems.live.phases import Phases
 from cluster.user_systems.live.program_order import ProgramOrder
 from cluster.user_systems.live.router_link import RouterLink
+from cluster.user_systems.live.stop_review import StopReview
 from cluster.user_systems.nemesis import Nemesis
 from cluster.user_systems.programs.crash_logs import (
     read_last_lines,
@@ -157,6 +158,9 @@ class UserNodeLab(Lab):
             nodes_dir=resources.nodes_dir,
             ready_timeout_us=self.options.init_timeout_us,
         )
+        # `faultline app` repeats such a cell with a later signal, and a drill has its own judgement of the checks.
+        self._reviews_stops = self._is_application and self.options.observes_recovery and not self.options.is_cell
+        self._stop_review = StopReview()
         self._ending = RunEnding(
             self.options,
             launcher=self.launcher,
@@ -268,6 +272,8 @@ class UserNodeLab(Lab):
 
     def handle_event(self, event: e.Event) -> None:
         self.time.handle_event(event)
+        if self._reviews_stops:
+            self._stop_review.handle_event(event)
         if self._is_application and isinstance(event, e.FaultBegan | e.FaultEnded):
             self.router.send(control.FaultChanged(event))
             self.aimed_faults.handle_fault(event)
@@ -338,6 +344,15 @@ class UserNodeLab(Lab):
         else:
             self.fleet.mark_ready(event)
 
+    def _emit_telemetry(self, event: e.Event) -> None:
+        if self._reviews_stops and isinstance(event, e.CheckStatusChanged):
+            masked = self.event_hub.redact(event)  # the review shortens the evidence, which could cut a secret in two
+            assert isinstance(masked, e.CheckStatusChanged)
+            event = self._stop_review.review(masked)
+        self.event_hub.emit(event)
+        if isinstance(event, e.NodeReady):
+            self._mark_ready(event)
+
     def _handle_router_report(self, report: control.FromRouter) -> None:
         match report:
             case control.Operations(lines=lines, latencies_us=latencies_us):
@@ -347,9 +362,7 @@ class UserNodeLab(Lab):
             case control.Telemetry(event=traffic.PhaseChanged()) if self._phases.is_aborted:
                 pass  # it only says which check the run is waiting for
             case control.Telemetry(event=event):
-                self.event_hub.emit(event)
-                if isinstance(event, e.NodeReady):
-                    self._mark_ready(event)
+                self._emit_telemetry(event)
             case control.Problem():
                 self._handle_problem(report)
             case control.FaultTriggered() | control.FaultMissed() | control.CallerLeft():

@@ -7,8 +7,9 @@ search that trusted the check alone would replace a real bug by a half-done step
 from msgspec.structs import replace
 
 from cluster.core.types import MS
-from cluster.failure_story.applications.driver_stops import Reach, suspect_stops
+from cluster.failure_story.applications.driver_stops import Reach, describe_stop_doubt, suspect_stops
 from cluster.failure_story.records import StoryRecords
+from cluster.telemetry.verdict import Verdict
 from cluster.user_systems.sim.driver import run_program
 from cluster.user_systems.sim.run.launcher import Launcher
 from cluster.user_systems.sim.run.outcome import ProgramOutcome
@@ -23,6 +24,14 @@ class StopTest:
     def __init__(self, launcher: Launcher) -> None:
         self.launcher = launcher
         self._results: dict[tuple[str, tuple[str, str]], bool] = {}  # by trace hash and kind
+
+    def excuse(self, outcome: ProgramOutcome) -> ProgramOutcome:
+        """Return the outcome as an undecided one if the signal explains all of its failures."""
+        if not outcome.findings or not all(self.is_cause(outcome, each.kind) for each in outcome.findings):
+            return outcome
+        first = outcome.findings[0]
+        reason = f"{first.check}: {describe_stop_doubt(first.evidence)}"
+        return replace(outcome, verdict=Verdict.UNKNOWN, reason=reason, findings=(), undecided=None)
 
     def keeps_cause(self, original: ProgramOutcome, kind: tuple[str, str], edited: ProgramOutcome) -> bool:
         """Return False if the signal explains the failure of the `edited` run, but not that of the `original`."""

@@ -22,7 +22,7 @@ from msgspec.structs import replace
 from cluster.check.violation import UNKNOWN, VIOLATED
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros
-from cluster.failure_story.applications.driver_stops import Reach, suspect_stops
+from cluster.failure_story.applications.driver_stops import is_explained_by_stop
 from cluster.failure_story.diagnosis import UNRECOVERED, Cause, Diagnosis
 from cluster.failure_story.records import StoryRecords
 from cluster.telemetry.event_types.run_results import RunChecked
@@ -203,8 +203,7 @@ class _Experiments:
     def _finds_only_stopped_work(self, recorded: Sequence[Event | HistoryLine]) -> bool:
         if self._finding.output is None:
             return False
-        suspicion = suspect_stops(StoryRecords(recorded), self._finding.check)
-        return suspicion is not None and suspicion.reach is Reach.ALL
+        return is_explained_by_stop(StoryRecords(recorded), self._finding.check)
 
 
 def _list_completed(recorded: Sequence[Event | HistoryLine]) -> dict[int, _OperationKey]:

@@ -4,6 +4,7 @@ Invariants:
 - The first seed that runs to its end and every saved repro, except a hang's, have repeated exactly in fresh
   processes. After Ctrl-C, a failure is saved without that check.
 - A vacuous seed never counts as a pass.
+- A seed that only the drivers' stop signal has failed is undecided, unless its check has already failed.
 - Each group of failures has one repro file, named after its first seed. It is removed only if the group is merged into
   another.
 - Shrinking and explaining end at most `limit_overtime_s` after the time for the search.
@@ -49,6 +50,7 @@ from cluster.user_systems.sim.runtimes.native.launch import ServerRuntime
 from cluster.user_systems.sim.runtimes.turns import Turn
 from cluster.user_systems.sim.search.candidates import CandidateRunner
 from cluster.user_systems.sim.search.determinism import find_divergence
+from cluster.user_systems.sim.search.driver_stops import StopTest
 from cluster.user_systems.sim.search.experiments import wait_for_recovery
 from cluster.user_systems.sim.search.known import replay_known
 from cluster.user_systems.sim.search.needs import Classified, classify_failures
@@ -144,10 +146,11 @@ def sweep_program(
     totals.known = known
     totals.rerun_budget.search_s = wall_max_s
     search_end_s = time.monotonic() + wall_max_s
+    stops = StopTest(program.launcher)
     repros = (
         None
         if out is None
-        else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify_failure, notify, effort, jobs)
+        else SweepRepros(program, plan, seeds, totals, stops, out, file_suffix, notify_failure, notify, effort, jobs)
     )
     latest: ProgramOutcome
     is_verified = False
@@ -157,7 +160,7 @@ def sweep_program(
         outcome = result.outcome
         _reject_unusable_code(outcome, totals, is_first=not is_verified)
         latest = outcome
-        _count_seed(program.launcher, plan, result, totals, search_end_s)
+        _count_seed(stops, plan, result, totals, search_end_s)
         _announce_incomplete_invariants(totals, seeds, notify)
         _announce_missing_service(outcome, seeds, notify)
 
@@ -208,10 +211,14 @@ def sweep_program(
 
 
 def _count_seed(
-    launcher: Launcher, plan: SweepPlan, result: _SeedResult, totals: ProgramTotals, search_end_s: float
+    stops: StopTest, plan: SweepPlan, result: _SeedResult, totals: ProgramTotals, search_end_s: float
 ) -> None:
     outcome, classes = result
+    launcher = stops.launcher
     try:
+        if _would_be_first_violation(result, totals):
+            outcome = stops.excuse(outcome)
+            classes = classes if outcome.findings else {}
         if classes is None:
             totals.begin(f"seed {outcome.setup.seed} failed; testing what it needs")
             if _has_rerun_budget(plan, outcome, totals.known):
@@ -220,6 +227,14 @@ def _count_seed(
                 classes = classify_failures(CandidateRunner(launcher), outcome, totals.known)
     finally:  # an interrupt must not lose the failure
         totals.add(outcome, classes or {})
+
+
+def _would_be_first_violation(result: _SeedResult, totals: ProgramTotals) -> bool:
+    """The later failures of a check cannot change the verdict, so they are not worth the reruns of a `StopTest`."""
+    settled = {group.kind for group in totals.violations}
+    settled |= {kind for kind, each in (result.classes or {}).items() if each.known_as}
+    outcome = result.outcome
+    return not was_stopped(outcome) and not any(finding.kind in settled for finding in outcome.findings)
 
 
 def _has_rerun_budget(plan: SweepPlan, outcome: ProgramOutcome, known: Mapping[Signature, str]) -> bool:

@@ -53,6 +53,7 @@ class SweepRepros:
         plan: SweepPlan,
         seeds: range,
         totals: ProgramTotals,
+        stops: StopTest,
         out: Path,
         file_suffix: str,
         notify: Callable[[str], None],
@@ -70,7 +71,7 @@ class SweepRepros:
         self._advise = advise
         self._effort = effort
         self._jobs = jobs
-        self._stops = StopTest(program.launcher)
+        self._stops = stops
         self._files = FailureFiles()
 
     def save_early(self, groups: Sequence[FailureGroup]) -> None:

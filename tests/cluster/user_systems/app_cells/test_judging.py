@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from cluster.core.types import SECOND
 from cluster.sim.sweep.engines import serial_engine
 from cluster.telemetry.applications.work import FailingKind, RequestKind, StalledKind, Work
+from cluster.telemetry.event_types.check_output import CheckOutput, Excerpt
 from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, UnexpectedExit
@@ -90,6 +91,45 @@ def test_baseline_that_keeps_working_is_followed_by_every_cell():
     table = sweep()
     assert table.derive_verdict().kind is Verdict.PASS
     assert table.results == dict.fromkeys(table.cells, PASSED)
+
+
+def run_until_stop(finding, *, has_fault=False):
+    """Return a run whose driver is stopped just after it has stored the order A101."""
+    traffic = Traffic()
+    traffic.call("RPUSH", "orders", "A100", source=USER)
+    traffic.call("RPUSH", "orders", "A101", source=USER)
+    traffic.stop_driver()
+    run = traffic.finish()
+    items = [FaultBegan(1, 1, "crash", f"crash {DB}", "crash", (DB,), 0, "script")] if has_fault else []
+    items += run.items
+    if not finding:
+        return replace(run, items=items)
+    failure = CheckStatusChanged(SECOND, "paid", "violated", finding, 1, output=CheckOutput(Excerpt((finding,))))
+    return replace(run, items=[*items, failure], verdict=Verdict.VIOLATION)
+
+
+@pytest.mark.parametrize(
+    ("finding", "later_finding", "is_doubted"),
+    [
+        ("A101", "A101", True),
+        ("A100", "", False),
+        ("totals differ", "", True),
+        ("totals differ", "totals differ", False),
+    ],
+)
+def test_failure_that_the_stop_signal_explains_is_undecided(finding, later_finding, is_doubted):
+    def run_baseline(work_us):
+        return run_until_stop(later_finding if work_us % SECOND else finding)
+
+    def run_cell(fault):
+        return run_until_stop(later_finding if fault.tail_us % SECOND else finding, has_fault=True)
+
+    runner = SimpleNamespace(file=FILE, run_baseline=run_baseline, run_cell=run_cell)
+    result = try_cell(runner, Fault(verb="crash", targets=(DB,), at_us=SECOND, tail_us=SECOND)).result
+    assert (result.state, "stopped a driver" in result.reason) == ("unknown" if is_doubted else "fail", is_doubted)
+    if is_doubted:
+        verdict = TableSweep(runner, TableOptions(), serial_engine, save=None).run().derive_verdict()
+        assert (verdict.kind, "stopped a driver" in verdict.reason) == (Verdict.UNKNOWN, True)
 
 
 BYPASS = UnseenRoute("worker", "db", "db", "client", has_proxy=True, is_connected=False)

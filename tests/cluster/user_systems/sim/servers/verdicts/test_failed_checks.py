@@ -12,41 +12,12 @@ from cluster.user_systems.sim.search import lateness
 from cluster.user_systems.sim.search.stories import build_group_story
 from cluster.user_systems.sim.search.sweep import open_servers, sweep_program
 from tests.cluster.user_systems.sim.servers.rig import open_sweep, python_table
-from tests.e2e.shop import check_table, describe_shop
+from tests.e2e.shop import BUYER, PHANTOMS, check_table, describe_shop, describe_store
 from tests.programs import needs
 
 pytestmark = [needs("native"), pytest.mark.exhaustive]
 
 LATE_WORKER = python_table("server.worker", "time.sleep(100); os.mkdir('{data}/done'); time.sleep(1e6)")
-STORE = """
-listener = socket.create_server(('127.0.0.1', {client}))
-while True:
-    with listener.accept()[0] as connection:
-        if request := connection.recv(999).decode():
-            print(request.split()[1].split('/')[-1], file=open('{data}/stored', 'a'), flush=True)
-            time.sleep(0.2)
-            connection.send(b'HTTP/1.0 200 OK\\r\\nContent-Length: 0\\r\\n\\r\\n')
-"""
-# It is nearly always between its two steps. Its real bug is that it forgets an order after an error.
-BUYER = """
-for order in range(100, 9999):
-    try:
-        with socket.create_connection(('127.0.0.1', {store.client.proxy})) as connection:
-            connection.send(b'POST /orders/A%d HTTP/1.0\\r\\n\\r\\n' % order)
-            if connection.recv(99):
-                print('A%d' % order, file=open('{data}/confirmed', 'a'), flush=True)
-    except OSError:
-        time.sleep(0.2)
-"""
-PHANTOMS = "grep -vxFf {buyer.data}/confirmed {store.data}/stored | cat"
-
-
-def describe_store(check=PHANTOMS, buyer=BUYER):
-    return (
-        python_table("server.store", STORE, "ports = ['client']\nproxied = ['client']")
-        + python_table("server.buyer", buyer, "driver = true")
-        + check_table("no-phantoms", check, "precheck = false")
-    )
 
 
 def wait_for_worker(within):
@@ -122,18 +93,31 @@ def test_broken_stack_is_reported_without_its_faults_even_if_not_shrunk(tmp_path
     assert {line.kind for line in story.lines} == {"request", "check"}
 
 
-def test_story_shows_the_signal_that_interrupted_a_driver(sweep):
-    details, _ = sweep(describe_store())
+WITH_ID = describe_store()
+WITHOUT_ID = describe_store(f"{PHANTOMS} | sed 's/.*/totals differ/'", BUYER + "    time.sleep(0.19)\n")
+
+
+@pytest.mark.parametrize("text", [WITH_ID, WITHOUT_ID], ids=["with an ID", "without an ID"])
+def test_seed_that_only_the_stop_signal_fails_is_undecided(text, tmp_path):
+    path = tmp_path / "app.toml"
+    path.write_text(text)
+    report = faultline.simulate(servers=path, repro_dir=tmp_path, seeds=range(1), duration=2, faults="none")
+    assert (report.details["verdict"], report.details["violations"]) == ("unknown", [])
+    assert "perhaps only because faultline stopped a driver" in report.details["reason"]
+
+
+@pytest.mark.parametrize("text", [WITH_ID, WITHOUT_ID], ids=["with an ID", "without an ID"])
+def test_story_shows_the_signal_beside_another_failure(text, tmp_path):
+    path = tmp_path / "app.toml"
+    path.write_text(text + check_table("other", "echo wrong", "precheck = false"))
+    report = faultline.simulate(servers=path, repro_dir=tmp_path, seeds=range(1), duration=2, faults="none")
+    details, other = report.details["violations"]
     assert (details["driver_stop_suspected"], details["fails_without_faults"]) == (True, False)
-    assert details["story"]["lines"][-2]["text"].startswith("faultline stops buyer with SIGTERM")
+    assert (other["driver_stop_suspected"], other["fails_without_faults"]) == (False, True)
+    stop = details["story"]["lines"][-2]
+    assert stop["text"].startswith("faultline stops buyer with SIGTERM")
+    assert bool(stop.get("rerun")) == (text == WITHOUT_ID)
     assert 'on_exit = "finish"' in details["story"]["remark"]
-
-
-def test_later_stop_reveals_the_signal_if_the_finding_has_no_id(sweep):
-    text = describe_store(f"{PHANTOMS} | sed 's/.*/totals differ/'", BUYER + "    time.sleep(0.19)\n")
-    details, _ = sweep(text)
-    assert details["driver_stop_suspected"]
-    assert details["story"]["lines"][-2]["rerun"]
 
 
 def test_shrinking_keeps_a_real_bug_although_the_signal_alone_fails_the_check(sweep):
