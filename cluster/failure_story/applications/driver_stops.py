@@ -146,7 +146,8 @@ def _find_last_work(stop: DriverStopped, requests: Sequence[RequestRecord], heal
     since_us = max(healed_us, stop.at_us - _WORK_MAX_US)
     recent = [each for each in own if each.sent_us > since_us]
     unanswered = [each for each in recent if not each.ended_us or (each.loss and each.ended_us >= stop.at_us)]
-    has_continued = any(each.ended_us > stop.at_us + _DELIVERY_US for each in recent)
+    # A later response shows nothing, because a proxy also relays it to a caller that has just died.
+    has_continued = any(each.sent_us > stop.at_us + _DELIVERY_US for each in recent)
     if not recent or (has_continued and not unanswered):
         return None
     last_round: dict[str, RequestRecord] = {}
