@@ -1,5 +1,6 @@
 """`RecoveryObservation`: keeps an application running after its faults, until it works as before or its time is up."""
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -14,7 +15,7 @@ from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.text.phrases import join_words
 from cluster.user_systems.application.changes import Change, Comparison, Moment, Question, Symptom
-from cluster.user_systems.application.declarations import Declarations
+from cluster.user_systems.application.declarations import Declarations, quote_expected
 from cluster.user_systems.application.evidence import SUCCESSES_MIN
 from cluster.user_systems.application.exits import ExitPolicy
 from cluster.user_systems.application.faults import AFTERMATH_US, FaultHistory
@@ -35,6 +36,7 @@ WINDOW_US: Final[Micros] = 8 * SECOND  # in which rates are compared; it fits in
 # Most changes end with the caller's next timeout, and waiting for that costs far less than a control run.
 _CONTROL_AFTER_US: Final[Micros] = 10 * SECOND
 _CONTROLS_MAX: Final = 3  # before the wait ends; a later one is for an answer that has appeared meanwhile
+_QUOTA: Final = re.compile(r"(?i)^(50[79]|OOM)\b|^5\d\d .*quota")  # HTTP's and Redis's errors for a limit
 _WORKER_SYMPTOMS: Final = (Symptom.SILENT_WORKER, Symptom.IDLE_WORKER)
 
 
@@ -244,17 +246,26 @@ class RecoveryObservation:
         stopped = self._find_stopped()
         self._excuse = f"the exit of {stopped}" if stopped else find_lasting_fault(self._faults)
         outage = recovery.find_outage() or self._find_lasting_outage()
-        if outage and not self._excuse:
+        quota = self._suspect_quota(outage) if outage else None
+        if outage and not (self._excuse or quota):
             self._changes = []
             self._runtime.report(outage)
             return
         if outage:
             self._changes = []
-        self._unproven = Doubt(outage.text) if outage else recovery.describe_unproven()
+        self._unproven = (quota or Doubt(outage.text)) if outage else recovery.describe_unproven()
         delay_us = troubled_us - self._faults.healed_us
         has_worked = self._faults.has_begun and any(each.successes_after for each in self._work.activities)
         if has_worked and delay_us > AFTERMATH_US and not (self._changes or self._unproven.text):
             self.notes.append(f"the application needed {delay_us // SECOND} s after the last fault to work as before")
+
+    def _suspect_quota(self, outage: Problem) -> Doubt | None:
+        """Without a control run, only its error hints that a limit was reached during a fault by chance."""
+        stalled = outage.detail.stalled
+        if stalled is None or not self._baseline.is_presumed or not _QUOTA.search(stalled.error):
+            return None
+        line = quote_expected(stalled.kind.target, [stalled.error.split()[0]])
+        return Doubt(outage.text, f"`faultline sim` shows whether that happens without faults too; if it may, {line}")
 
     def _find_lasting_change(self) -> Change | None:
         outages = (each for each in self._changes if each.is_outage and self._now_us >= self._find_deadline_us(each))

@@ -482,6 +482,21 @@ def test_failure_that_begins_after_the_faults_is_unexplained_without_a_control()
     assert result.endswith("add `expect_status = [507]` to [server.api]")
 
 
+@pytest.mark.parametrize(
+    ("response", "has_control", "is_violation"),
+    [
+        ({"status": 507}, False, False),
+        ({"status": 503, "body": "daily quota exceeded"}, False, False),
+        ({"status": 500}, False, True),
+        ({"status": 507}, True, True),
+    ],
+)
+def test_limit_that_is_reached_during_a_fault_is_a_violation_only_with_a_control(response, has_control, is_violation):
+    result, _ = end(run_until_fault(order), answer(response), order if has_control else None)
+    assert result.startswith("violation") == is_violation
+    assert result.endswith(f"add `expect_status = [{response['status']}]` to [server.api]") != is_violation
+
+
 def test_control_run_does_as_much_work_as_the_run_that_it_explains():
     shop = fail_by_itself(lambda stage: count_orders(stage) >= 200)
     result, _ = end(run_until_fault(shop), lambda stage: [shop(stage) for _ in range(10)], control=shop)
