@@ -4,6 +4,7 @@ import asyncio
 import gc
 import os
 import shutil
+import traceback
 from collections import Counter
 from contextlib import ExitStack, suppress
 from multiprocessing.connection import Connection, Pipe
@@ -104,9 +105,19 @@ class _Keeper:
             if self._serve(self._responses, _IDLE_MAX_S):
                 return
             shutil.rmtree(self._start.launcher.work_dir, ignore_errors=True)
-        except BaseException:  # noqa: BLE001  # unwinding would end the starter's programs
-            os._exit(1)
+        except BaseException as error:  # noqa: BLE001  # unwinding would end the starter's programs
+            try:
+                self._report_failure(error)
+            finally:
+                os._exit(1)
         os._exit(0)
+
+    def _report_failure(self, error: BaseException) -> None:
+        """This process has no stderr. Before the first request, the starter may still be using the connection."""
+        if self._branch is not None:
+            frame = traceback.extract_tb(error.__traceback__)[-1]
+            place = f"{Path(frame.filename).name}:{frame.lineno}"
+            self._responses.send(CopyFailed(f"the process that kept its copy failed at {place}: {error!r}"))
 
     def _release_originals(self) -> None:
         """Let go of the starter's pipes and its CPU."""

@@ -14,6 +14,7 @@ from cluster.user_systems.app_cells import simulated
 from cluster.user_systems.app_cells.runs import Fault
 from cluster.user_systems.application.habits import learn_habits
 from cluster.user_systems.sim.servers.run import ServerRun
+from cluster.user_systems.sim.started import application
 from tests.e2e.cli_process import ROOT, environment
 from tests.namespaces import AS_ORDINARY_USER, needs_namespaces
 from tests.programs import needs
@@ -86,6 +87,14 @@ def test_another_worker_starts_the_application_once_by_itself(start, monkeypatch
     runner, _, habits = start()
     runner.close()
     run_both_ways(runner, replace(LOST, baseline=habits), monkeypatch)
+
+
+def test_failure_of_the_keeper_is_named_and_the_cell_starts_again(start, monkeypatch):
+    planted = "from cluster.user_systems.sim.started import keeper; keeper.Pipe = lambda: 1 / 0\ngc.freeze()"
+    monkeypatch.setattr(application, "_STARTER", application._STARTER.replace("gc.freeze()", planted))
+    _, second, _ = start()
+    assert second.verdict.name == "PASS"
+    assert "the process that kept its copy failed at <string>:5: ZeroDivisionError" in second.start_note
 
 
 def test_control_run_of_a_cell_is_a_copy_too(start, monkeypatch):
