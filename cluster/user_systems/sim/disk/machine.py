@@ -5,9 +5,7 @@ A *crash point* lies before each send and each file operation, and at the end of
 Invariant: a random choice depends on the time of its step, not on earlier steps, which shrinking may remove.
 """
 
-import re
 from collections.abc import Callable, Collection, Sequence
-from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -15,6 +13,7 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.sim.rng import SeededRng
 from cluster.text.phrases import format_count
 from cluster.user_systems.protocol.outbox import Clock
+from cluster.user_systems.sim.disk.extensions import can_sync
 from cluster.user_systems.sim.disk.failed_syncs import SyncResult
 from cluster.user_systems.sim.disk.file_table import FileTable
 from cluster.user_systems.sim.disk.mappings import STORE
@@ -29,8 +28,6 @@ _ROUTINE_CALLS: Final = ("write", "fsync", "sql")
 _NAMES_MAX: Final = 3
 # Servers such as PostgreSQL deliberately leave an empty lock file to the operator. That failure would hide all others.
 _LOCK_SUFFIXES: Final = (".pid", ".lock")
-_EXTENSION_SUFFIXES: Final = (".so", ".node")
-_SYNC_SYMBOL: Final = re.compile(rb"(?:fsync|fdatasync|syncfs)\0")  # a linker can store one name as the end of another
 _PRUNE_OPERATIONS: Final = 10_000  # rare enough that visiting all unsynced changes costs little
 
 
@@ -47,17 +44,6 @@ class CrashAim(NamedTuple):
 
 # The last aim leaves only the steps that do more than write and sync, such as a compaction.
 CRASH_AIMS: Final = (CrashAim(send=0.25, file=0.25), CrashAim(send=0, file=0.4), CrashAim(send=0, file=0))
-
-
-@cache
-def _can_sync(path: str) -> bool:
-    """Return whether an imported file is a native extension that refers to a sync function, which no shim sees."""
-    if not path.endswith(_EXTENSION_SUFFIXES):
-        return False
-    try:
-        return _SYNC_SYMBOL.search(Path(path).read_bytes()) is not None
-    except OSError:
-        return False
 
 
 class Machine:
@@ -135,7 +121,7 @@ class Machine:
             self.disk.keep_all()
 
     def record_imports(self, paths: Sequence[str]) -> None:
-        if self._spares_native_syncs and self.disk is not None and any(map(_can_sync, paths)):
+        if self._spares_native_syncs and self.disk is not None and any(map(can_sync, paths)):
             self.disk.expect_native_syncs()
 
     def end_process(self) -> None:

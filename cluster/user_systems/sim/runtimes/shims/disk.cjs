@@ -307,6 +307,18 @@ function reportImports() {
       return original.call(binding, file, ...args);
     };
   }
+  const { dlopen } = process;
+  process.dlopen = (module, file, ...args) => {
+    simulator.reportImport(path.resolve(String(file)));
+    return dlopen.call(process, module, file, ...args);
+  };
+}
+
+// With node:ffi, a program can sync unobserved, as with Python's ctypes. Loading it to patch it would print a warning.
+function reportForeignCalls() {
+  if (!process.moduleLoadList.includes('NativeModule ffi')) return;
+  simulator.state.onIdle = null;
+  announce('ctypes', ['.'])();
 }
 
 // `schedule(callback, delayUs)` starts a virtual timer.
@@ -320,6 +332,7 @@ function installDisk(schedule) {
   root = realpathSync.native(FAULTLINE_DATA);
   for (const [name, change] of Object.entries(CHANGES)) observe(name, change, schedule);
   for (const name of READS) observe(name, [null, 0], schedule);
+  simulator.state.onIdle = reportForeignCalls;
   splitWriteFile();
   splitFileJobs();
   observeCopyJob(schedule);

@@ -24,6 +24,7 @@ let busySleepUs = BUSY_SLEEP_MIN_US;
 // `input` holds the messages that the program has not read yet.
 const state = { nowUs: Number(process.env.FAULTLINE_NOW), input: Buffer.alloc(0) };
 state.tickUs = state.nowUs; // when the current turn began
+state.onIdle = null; // called before each wait
 
 // Retries after EAGAIN, because a wrapper that shares the pipes may have made them non-blocking.
 function retry(operation) {
@@ -68,6 +69,7 @@ function awaitTick(wakeUs) {
     startupImports = null;
     files.forEach(reportImport);
   }
+  state.onIdle?.();
   report({ type: 'idle', wake: wakeUs === Infinity ? -1 : wakeUs });
   const tick = JSON.parse(readLine()).body;
   state.tickUs = tick.now;

@@ -376,3 +376,14 @@ def test_extra_random_call_does_not_shift_later_values(tmp_path):
     first, second = (run(runtime, [(1, line)], data_dir=str(tmp_path)) for line in ("a", "aa"))
     assert first == second
     assert first[-1][1] == "True"
+
+
+def test_node_ffi_pins_all_files(tmp_path):
+    (path := tmp_path / "node.mjs").write_text("""
+        import fs from 'node:fs';
+        fs.writeFileSync(`${process.env.FAULTLINE_DATA}/p`, 'x');
+        setTimeout(() => import('node:ffi').then(() => console.log('loaded')), 1);
+        process.stdin.resume();
+    """)
+    _, files, pinned = run_and_lose_power(resolve_runtime([require("node"), str(path)]), tmp_path / "data")
+    assert (files, pinned) == ({"p": "x"}, {"p"})

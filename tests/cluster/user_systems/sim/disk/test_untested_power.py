@@ -47,11 +47,36 @@ def test_sweep_passes_only_if_its_power_losses_could_lose_data(storage, runtime,
     assert (result.verdict, "--runtime native" in result.reason) == (verdict, verdict == "vacuous")
 
 
+def build_library(path, source, *options):
+    linking = ["-undefined", "dynamic_lookup"] if sys.platform == "darwin" else []
+    command = [require("cc"), "-shared", "-fPIC", *linking, "-xc", "-", "-xnone", *options, "-o", path]
+    subprocess.run(command, input=source, text=True, check=True)
+
+
+def simulate_with(folder, statement):
+    """Return the verdict on a node that runs `statement`, which replaces `os.fsync`."""
+    source = Path(storage_node.__file__).read_text()
+    (folder / "node.py").write_text(source.replace("import zlib", f"import zlib; {statement}"))
+    return simulate(folder / "node.py", "log").verdict
+
+
 @pytest.mark.parametrize(("call", "verdict"), [("fsync", "vacuous"), ("isatty", "violation")])
 def test_sync_in_a_native_extension_is_not_reported_missing(tmp_path, call, verdict):
-    linking = ["-undefined", "dynamic_lookup"] if sys.platform == "darwin" else []
-    build = [require("cc"), "-shared", "-fPIC", *linking, f"-DCALL={call}", "-xc", "-", "-o", tmp_path / "flusher.so"]
-    subprocess.run(build, input=EXTENSION, text=True, check=True)
-    source = Path(storage_node.__file__).read_text()
-    (tmp_path / "node.py").write_text(source.replace("import zlib", "import zlib, flusher; os.fsync = flusher.flush"))
-    assert simulate(tmp_path / "node.py", "log").verdict == verdict
+    build_library(tmp_path / "flusher.so", EXTENSION, f"-DCALL={call}")
+    assert simulate_with(tmp_path, "import flusher; os.fsync = flusher.flush") == verdict
+
+
+@pytest.mark.parametrize("loader", ["linker", "dlopen", "ctypes"])
+def test_sync_in_a_shared_library_is_not_reported_missing(tmp_path, loader):
+    library = tmp_path / "libstore.so"
+    build_library(library, "#include <unistd.h>\nint save(int fd) { return fsync(fd); }")
+    statement = "import flusher; os.fsync = flusher.flush"
+    if loader == "linker":
+        build_library(tmp_path / "flusher.so", f"int save(int);{EXTENSION}", "-DCALL=save", library)
+    elif loader == "dlopen":  # as in a foreign function interface, the extension does not contain the library's name
+        (tmp_path / "plugin").symlink_to(library)
+        call = f'((int (*)(int))dlsym(dlopen("{tmp_path}/plugin", RTLD_NOW), "save"))'
+        build_library(tmp_path / "flusher.so", f"#include <dlfcn.h>\n{EXTENSION}", f"-DCALL={call}")
+    else:
+        statement = f"import ctypes; os.fsync = ctypes.CDLL({str(library)!r}).save"
+    assert simulate_with(tmp_path, statement) == "vacuous"

@@ -24,6 +24,8 @@ from .scheduler import SCHEDULER
 _PATH_BYTES_MAX = 1_024
 _THREAD_DELAY_S = (0.000_1, 0.002)
 _SYNC_SYMBOLS = ("fsync", "fdatasync", "sync", "syncfs", "fcntl", "syscall")
+# The functions of any other library may sync. SQLite's own shim loads the last one, and pins its databases.
+_KNOWN_LIBRARIES = ("libc.", "libm.", "libSystem.", "_sqlite3.")
 _SYNC_COMMANDS = ("F_FULLFSYNC", "F_BARRIERFSYNC")
 # allow(platform): a shim cannot import the platform package
 _SYNC_WRITE_FLAGS = getattr(os, "RWF_SYNC", 0) | getattr(os, "RWF_DSYNC", 0)
@@ -232,6 +234,10 @@ def _audit(event: str, args: tuple[Any, ...]) -> None:
         observe("mmap", [locate(args[0])])
     elif event == "ctypes.dlsym" and args[1] in _SYNC_SYMBOLS:
         observe("ctypes", ["."])
+    elif event == "ctypes.dlopen" and args[0]:
+        name = os.path.basename(os.fsdecode(args[0]))
+        if not name.startswith(_KNOWN_LIBRARIES):
+            observe("ctypes", ["."])
 
 
 def install() -> None:
