@@ -207,6 +207,9 @@ class LinkTable:
         self._update(private, fault_ids)
         return private
 
+    def is_cut(self, source: str, target: str) -> bool:
+        return self.find_fault(source, target).cut
+
     def blocks_any_server(self, port: str) -> bool:
         """Return whether a partition blocks the new connections of any server to `port`."""
         return any(

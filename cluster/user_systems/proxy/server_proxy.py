@@ -197,6 +197,9 @@ class ServerProxy:
                 if not connection.has_dialed and _has_closed(connection):
                     connection.reset()
 
+    def is_cut(self, source: NodeId, target: NodeId) -> bool:
+        return self._links.is_cut(source, target)
+
     def list_closed_ports(self) -> list[str]:
         """Return the ports, such as "n1.http", on which no server listens."""
         return [endpoint for endpoint, listener in self._listeners.items() if not listener.is_target_up]

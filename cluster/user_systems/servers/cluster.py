@@ -25,6 +25,7 @@ from cluster.user_systems.servers.checks import ApplicationChecks
 from cluster.user_systems.servers.exceptions import LoggedExceptions
 from cluster.user_systems.servers.host_names import explain_unresolved_name
 from cluster.user_systems.servers.link_sampler import LinkSampler
+from cluster.user_systems.servers.members import PatternAudit
 from cluster.user_systems.servers.monitor import ServerMonitor, explain_ports
 from cluster.user_systems.servers.roles import ShardRoles
 from cluster.user_systems.servers.startup_log import StartupLog
@@ -54,6 +55,7 @@ class ServerCluster:
         list_ports: Callable[[NodeId], Collection[int]] = lambda _: (),
         list_udp_ports: Callable[[NodeId], Collection[int]] = lambda _: (),
         list_links: Callable[[], Sequence[LinkCounters]] = tuple,
+        is_cut: Callable[[NodeId, NodeId], bool] = lambda _source, _target: False,
         resolves_names: bool = False,
     ) -> None:
         self._spec = spec
@@ -62,6 +64,7 @@ class ServerCluster:
         self._tasks = tasks
         self._explain_network = explain_network
         self._resolves_names = resolves_names
+        self._is_cut = is_cut
         self._list_ports = list_ports
         self._list_udp_ports = list_udp_ports
         self.exceptions = LoggedExceptions(spec.servers)
@@ -79,6 +82,8 @@ class ServerCluster:
         self.workload = ServerWorkload(
             spec, self.roles, clock, outbox, tasks, create_rng, on_response, create_generator
         )
+        names = {server.node: server.name for server in spec.servers}
+        audits = {group: PatternAudit(names, self._is_reachable) for group in groups.values()}
         self.monitors = {
             server.node: ServerMonitor(
                 server,
@@ -86,11 +91,16 @@ class ServerCluster:
                 clock,
                 outbox,
                 self.roles,
+                audits[server.group],
                 partial(self._explain_start, server),
                 partial(self._is_ready_over_udp, server),
             )
             for server in spec.servers
         }
+
+    def _is_reachable(self, node: NodeId, peer: NodeId) -> bool:
+        is_running = peer in self._monitoring and peer not in self.workload.paused
+        return is_running and not self._is_cut(peer, node)
 
     def _is_ready_over_udp(self, server: Server) -> bool:
         """Return whether a server with only state lines has opened its port for UDP, which no TCP probe can show."""
@@ -195,6 +205,8 @@ class ServerCluster:
 
         await asyncio.gather(*map(check, self.monitors))
         await self._checks.run_last()
+        for monitor in self.monitors.values():
+            monitor.check_patterns()
         self.report_work()
         self.states.finish()
         self.states.report_unusable_code()

@@ -4,24 +4,85 @@ Invariant: an opinion comes only from a complete response to the latest probe. A
 """
 
 import re
-from collections.abc import Iterator
-from typing import Final
+from collections.abc import Callable, Iterator, Mapping
+from typing import Final, NamedTuple
 
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.server_file.model import MembersProbe
 from cluster.telemetry.events import Opinion, OpinionsReported, PeerState, SuspicionChanged
 from cluster.user_systems.protocol.outbox import Clock, Outbox
 from cluster.user_systems.servers.matching import find_matches, search
 
 _LEVEL_MAX: Final = 1e6
+# Most detectors need less. A slower one is no error, so the message names both explanations.
+_DETECTION_US: Final[Micros] = 10 * SECOND
 _SEVERITY: Final = {PeerState.ALIVE: 0, PeerState.SUSPECT: 1, PeerState.FAILED: 2}
+
+
+class Doubt(NamedTuple):
+    """A sign that a pattern is wrong. `text` ends with a colon if there is an `entry` to quote."""
+
+    node: NodeId
+    text: str
+    entry: str = ""
+
+
+class PatternAudit:
+    """Notices the patterns of one table's members probes that never match, although they should.
+
+    At the start of a run all peers are healthy, so a wrong `suspect` or `failed` shows only during a fault.
+    `is_reachable` takes a server and its peer. `names` has the display names.
+    """
+
+    def __init__(self, names: Mapping[NodeId, str], is_reachable: Callable[[NodeId, NodeId], bool]) -> None:
+        self._names = names
+        self._is_reachable = is_reachable
+        self._seen_states: set[PeerState] = set()
+        self._unreachable_since_us: dict[NodeId, dict[NodeId, Micros]] = {}  # by server and peer
+        self._unmatched: Doubt | None = None
+        self._undetected: Doubt | None = None
+
+    def record(self, node: NodeId, peer: NodeId, state: PeerState | None, entry: str, now_us: Micros) -> None:
+        """Record what a response says about a peer that it lists, or has listed. `entry` is "" in the latter case."""
+        name = self._names[peer]
+        if state is not None:
+            self._seen_states.add(state)
+        elif entry:
+            self._unmatched = Doubt(node, f"the entry of {name} matches no `alive`, `suspect` or `failed`:", entry)
+        since_us = self._unreachable_since_us.setdefault(node, {})
+        if self._is_reachable(node, peer):
+            since_us.pop(peer, None)
+            return
+        unreachable_us = now_us - since_us.setdefault(peer, now_us)
+        if unreachable_us < _DETECTION_US:
+            return
+        outage = f"{name} was unreachable for {unreachable_us // SECOND} s, but never suspected"
+        if entry:
+            text = f"{outage}; the server needs longer, or `suspect` and `failed` miss this entry:"
+        else:
+            text = f'{outage}; `peer` no longer finds it, so correct that pattern, or set missing = "failed"'
+        self._undetected = Doubt(node, text, entry)
+
+    def restart_timers(self, node: NodeId) -> None:
+        """Call this if a server has not been running, because it could detect nothing meanwhile."""
+        self._unreachable_since_us.pop(node, None)
+
+    def find_doubt(self, probe: MembersProbe) -> Doubt | None:
+        """Return the best sign of a wrong pattern. Call this at the end, because a later match dispels a doubt."""
+        patterns = {PeerState.SUSPECT: probe.suspect, PeerState.FAILED: probe.failed}
+        if self._seen_states.isdisjoint(patterns):
+            return self._unmatched or self._undetected
+        # If every pattern has matched, an entry that matches none is in a further state, such as "leaving".
+        has_unused_pattern = any(pattern and state not in self._seen_states for state, pattern in patterns.items())
+        return self._unmatched if has_unused_pattern else None
 
 
 class MemberTracker:
     """Emits the opinions of one process of the server `node`, and a `SuspicionChanged` for each change."""
 
-    def __init__(self, node: NodeId, probe: MembersProbe, clock: Clock, outbox: Outbox) -> None:
+    def __init__(self, node: NodeId, probe: MembersProbe, clock: Clock, outbox: Outbox, audit: PatternAudit) -> None:
         self._node = node
+        self._audit = audit
         self._probe = probe
         self._clock = clock
         self._outbox = outbox
@@ -30,10 +91,13 @@ class MemberTracker:
         self._opinions: dict[NodeId, Opinion] = {}
         self._previous_probe_us: Micros = 0
         self.has_seen_alive = False  # whether any response has reported a peer as alive
+        audit.restart_timers(node)
 
     def observe(self, response: str, sent_us: Micros) -> None:
         """Handle the complete response to a probe that was sent at `sent_us`."""
-        opinions = self._read_opinions(response)
+        entries = list(_split_entries(self._probe, response))
+        opinions = self._read_opinions(entries)
+        self._audit_patterns(dict(entries), opinions)
         for peer, opinion in opinions.items():
             self._report_change(peer, opinion)
             self.has_seen_alive |= opinion.state is PeerState.ALIVE
@@ -41,12 +105,18 @@ class MemberTracker:
         self._report(opinions)
 
     def mark_unresponsive(self) -> None:
+        self._audit.restart_timers(self._node)
         self._report({})
 
-    def _read_opinions(self, response: str) -> dict[NodeId, Opinion]:
+    def _audit_patterns(self, entries: dict[NodeId, str], opinions: dict[NodeId, Opinion]) -> None:
+        for peer in sorted((entries.keys() | self._states.keys()) - {self._node}):
+            state = opinions[peer].state if peer in opinions else None
+            self._audit.record(self._node, peer, state, entries.get(peer, ""), self._clock.lab_us)
+
+    def _read_opinions(self, entries: list[tuple[NodeId, str]]) -> dict[NodeId, Opinion]:
         listed: set[NodeId] = set()
         opinions: dict[NodeId, Opinion] = {}
-        for peer, entry in _split_entries(self._probe, response):
+        for peer, entry in entries:
             listed.add(peer)
             opinion = _read_entry(self._probe, entry)
             # Some systems list a peer once as a member, and again as unreachable.

@@ -25,7 +25,7 @@ from cluster.user_systems.router.live_clock import LiveClock
 from cluster.user_systems.router.process_groups import find_members
 from cluster.user_systems.servers import probes
 from cluster.user_systems.servers.matching import PatternTimeout
-from cluster.user_systems.servers.members import MemberTracker, explain_no_opinions
+from cluster.user_systems.servers.members import MemberTracker, PatternAudit, explain_no_opinions
 from cluster.user_systems.servers.roles import ShardRoles
 
 ROLE_INTERVAL_S: Final = 0.25
@@ -39,7 +39,7 @@ class ServerMonitor:
     """Monitors one server across its restarts.
 
     It sends readiness and problems to the supervisor through `outbox`, and passes each probed role to `roles`.
-    `explain_start` returns a suffix for the message that the server is not ready.
+    `explain_start` returns a suffix for the message that the server is not ready. The servers of a table share `audit`.
     """
 
     def __init__(
@@ -49,6 +49,7 @@ class ServerMonitor:
         clock: LiveClock,
         outbox: Outbox,
         roles: ShardRoles,
+        audit: PatternAudit,
         explain_start: Callable[[], str],
         is_ready_over_udp: Callable[[], bool] = lambda: False,
     ) -> None:
@@ -57,6 +58,7 @@ class ServerMonitor:
         self._clock = clock
         self._outbox = outbox
         self._roles = roles
+        self._audit = audit
         self.interval_s = ROLE_INTERVAL_S  # between role probes, and at most between ready probes
         self._explain_start = explain_start
         self._is_ready_over_udp = is_ready_over_udp
@@ -133,6 +135,13 @@ class ServerMonitor:
                 reason = f"{explain_no_opinions(self._server.node, probe, result)}: {reason}"
         text = f"the members probe finds no live peer; check it in the server file: {reason}"
         self._outbox.report_problem(self._server.node, "members", text, ProblemKind.WARNING)
+
+    def check_patterns(self) -> None:
+        """Warn if this server's responses suggest that a pattern of the members probe is wrong."""
+        doubt = self._audit.find_doubt(self._server.members) if self._server.members else None
+        if doubt is not None and doubt.node == self._server.node:
+            text = f"check the members probe: {doubt.text} {self._quote(doubt.entry)}".rstrip()
+            self._outbox.report_problem(self._server.node, "patterns", text, ProblemKind.NOTICE)
 
     async def check_recovery(
         self, try_read: Callable[[], Awaitable[str | None]], is_running: Callable[[], bool]
@@ -240,7 +249,7 @@ class ServerMonitor:
         )
 
     async def _watch_members(self, probe: MembersProbe) -> None:
-        self._members = members = MemberTracker(self._server.node, probe, self._clock, self._outbox)
+        self._members = members = MemberTracker(self._server.node, probe, self._clock, self._outbox, self._audit)
         while True:
             await self._clock.wait_until_running()
             self._clock.update()

@@ -125,6 +125,7 @@ class ServerRouter:
             list_ports=self._list_ports,
             list_udp_ports=lambda node: list_udp_ports(router.pids[node]) if node in router.pids else (),
             list_links=self._proxy.counters,
+            is_cut=self._proxy.is_cut,
         )
         self._workload = self._cluster.workload
         self._disks = {server.node: ServerDisk(server, router) for server in spec.servers}

@@ -120,6 +120,7 @@ class ServerEngine:
             list_ports=self.network.list_ports,
             list_udp_ports=partial(self.network.list_ports, protocol="udp"),
             list_links=self.network.wires.links.counters,
+            is_cut=self.network.wires.links.is_cut,
             resolves_names=True,
         )
         self.cluster.exceptions.explain = self.network.wires.describe_recent_split

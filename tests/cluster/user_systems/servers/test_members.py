@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.core.types import SECOND
 from cluster.server_file.config import parse_server_file
 from cluster.server_file.errors import ServerFileError
 from cluster.server_file.model import Allocation, MembersProbe
@@ -9,7 +10,7 @@ from cluster.server_file.placeholders import expand_servers
 from cluster.telemetry.events import Opinion, OpinionsReported, SuspicionChanged
 from cluster.user_systems.protocol.outbox import Clock, Outbox
 from cluster.user_systems.servers import probes
-from cluster.user_systems.servers.members import MemberTracker, explain_no_opinions
+from cluster.user_systems.servers.members import MemberTracker, PatternAudit, explain_no_opinions
 from tests.cluster.user_systems.servers.mock_server import http_response, responding
 
 TABLE = """
@@ -22,6 +23,7 @@ proxied = ["client"]
 tcp = "127.0.0.1:{client}"
 """
 LINES = "peer = '^(\\S+) '\nsuspect = 'suspect$'\nfailed = 'failed$'\n"
+NAMES = {"n1": "db1", "n2": "db2", "n3": "db3"}
 
 
 def build_probe(keys):
@@ -38,7 +40,7 @@ def track(keys, *responses):
     """Return the opinions after each response, and the changes. None stands for an unanswered probe."""
     clock = Clock()
     outbox = Outbox(clock)
-    tracker = MemberTracker("n1", build_probe(keys), clock, outbox)
+    tracker = MemberTracker("n1", build_probe(keys), clock, outbox, PatternAudit(NAMES, lambda *_: True))
     for sent_us, response in enumerate(responses, 1):
         tracker.mark_unresponsive() if response is None else tracker.observe(response, sent_us)
     events = [report.event for report in outbox.take()]
@@ -154,3 +156,31 @@ async def test_incomplete_response_fails_the_probe(response, options, reason):
 
 def test_lines_may_end_with_crlf():
     assert read_states(LINES, "db2 failed\r\ndb3 suspect\r\n") == {"n2": "failed", "n3": "suspect"}
+
+
+@pytest.mark.parametrize(
+    ("keys", "responses", "doubt"),
+    [
+        ("", ["db2 dead"] * 11, "db2 was unreachable for 10 s, but never suspected; the server needs longer"),
+        ("", ["db2 dead"] * 10, ""),
+        ("", ["db2 dead", *[None] * 10, "db2 dead"], ""),
+        ("", ["db2 up"] * 20 + ["db2 failed"], ""),
+        ("", ["db3 dead"] * 20, ""),
+        ("", ["db2 up"] + ["db3 up"] * 10, "`peer` no longer finds it"),
+        ("missing = 'failed'", ["db2 up"] + ["db3 up"] * 10, ""),
+        ("alive = 'up$'", ["db2 dead"], "the entry of db2 matches no"),
+        ("alive = 'up$'", ["db2 suspected", "db2 failed"], "the entry of db2 matches no"),
+        ("alive = 'up$'", ["db2 suspect", "db2 leaving", "db2 failed"], ""),
+    ],
+)
+def test_pattern_that_should_have_matched_is_doubted(keys, responses, doubt):
+    """There is one response per second, and only db2 is unreachable."""
+    clock = Clock()
+    probe = build_probe(LINES + keys)
+    audit = PatternAudit(NAMES, lambda _node, peer: peer != "n2")
+    tracker = MemberTracker("n1", probe, clock, Outbox(clock), audit)
+    for response in responses:
+        clock.lab_us += SECOND
+        tracker.mark_unresponsive() if response is None else tracker.observe(response, 0)
+    found = audit.find_doubt(probe)
+    assert doubt in found.text if doubt else found is None

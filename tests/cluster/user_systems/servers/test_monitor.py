@@ -30,7 +30,7 @@ async def check_recovery(monkeypatch, read_errors, **probe_errors):
         clock.lab_us += SECOND
         return next(remaining)
 
-    await monitor.ServerMonitor(server, options, clock, outbox, None, str).check_recovery(try_read, lambda: True)
+    await monitor.ServerMonitor(server, options, clock, outbox, None, None, str).check_recovery(try_read, lambda: True)
     return [problem.text for problem in outbox.take()]
 
 
