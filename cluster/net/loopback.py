@@ -2,6 +2,7 @@
 
 import asyncio
 
+from cluster.net.dials import OWN_DIALS
 from cluster.server_file.addresses import LOOPBACK
 
 
@@ -18,7 +19,10 @@ class Connection:
 
     @classmethod
     async def open(cls, port: int, host: str = LOOPBACK) -> Connection:
-        return cls(*await asyncio.open_connection(host, port))
+        OWN_DIALS.begin(port)
+        reader, writer = await asyncio.open_connection(host, port)
+        OWN_DIALS.finish(port, writer.transport)
+        return cls(reader, writer)
 
     @property
     def is_open(self) -> bool:

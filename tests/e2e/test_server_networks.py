@@ -15,6 +15,7 @@ import psutil
 import pytest
 
 from cluster.lab.session.live import LiveSession
+from cluster.runtime.platform.socket_owners import supports_socket_lookup
 from cluster.telemetry.events import FaultPlanApplied, NodeWarning
 from tests.cluster.lab.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
 from tests.e2e import cli_process
@@ -103,6 +104,31 @@ async def test_loss_without_udp_is_reported(labs):
     assert await call(first, "tcp", second.ports[0].proxy_port) == "echoed"
     await finish(lab)
     assert any("dropped nothing; in real time it applies only to UDP" in warning for warning in list_warnings(lab))
+
+
+@pytest.mark.exhaustive
+@pytest.mark.skipif(not supports_socket_lookup(), reason="needs Linux's table of closed connections")
+@pytest.mark.parametrize("calls_directly", [False, True])
+async def test_short_direct_connection_across_a_partition_is_reported(labs, calls_directly):
+    keys = 'each.port = "{main}"\nenv.PEERS = "{each.port}"\n'
+    probe = 'members = { tcp = "127.0.0.1:{main}", send = "x\\n", peer = "(x)", failed = "x", missing = "alive" }\n'
+    lab = await start_text(labs, SERVERS + PROXIED + keys + probe)
+    first, second = (server.ports[0] for server in lab.view.servers[:2])
+
+    async def call_from_first(kind, port, timeout_s=DEADLINE_S):
+        """Use the proxy. Its connections to the server's own port, like the probe's, are no bypass."""
+        return await request(f"127.0.0.1:{first.proxy_port}", f"{kind} {port} {timeout_s}\n".encode())
+
+    await call_from_first("udp", second.proxy_port)  # an unused proxy would suggest a bypass over UDP
+    await apply(lab, "partition s1 | s2")
+    assert await call_from_first("tcp", second.proxy_port, BLOCKED_S) == b"no echo\n"
+    if calls_directly:
+        assert await call_from_first("tcp", second.port) == b"echoed\n"
+    reason = (await finish(lab)).traffic.result.vacuous_reason
+    if calls_directly:
+        assert reason.startswith(("s1 may bypass the partition", "s1 bypasses the partition"))  # a sample can see it
+    else:
+        assert (reason, list_warnings(lab)) == ("", [])
 
 
 # In a directory, it listens on one Unix socket, and connects to another or to the same one.

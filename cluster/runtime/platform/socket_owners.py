@@ -6,7 +6,7 @@ The module uses sock_diag(7), which finds one socket in microseconds. Reading /p
 import os
 import socket
 import struct
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from functools import cache
 from typing import Final, NamedTuple
@@ -23,6 +23,7 @@ _SOCK_DIAG_BY_FAMILY: Final = 20
 _NLM_F_REQUEST: Final = 1
 _ALL_TCP_STATES: Final = 0xFFFF_FFFF
 _UNCONNECTED_STATE: Final = "07"
+_TIME_WAIT_STATE: Final = "06"
 _LISTEN_STATE: Final = "0A"
 _NO_COOKIE: Final = 0xFFFF_FFFF_FFFF_FFFF
 _DIAG_REQUEST: Final = "=IHH8x BB2xI 36s4xQ"  # nlmsghdr, inet_diag_req_v2 and its inet_diag_sockid
@@ -32,6 +33,13 @@ _DIAG_RESPONSE: Final = "=4xH10x 64xII"  # the type in nlmsghdr; the UID and ino
 class SocketIdentity(NamedTuple):
     uid: int
     inode: int
+
+
+class TcpConnections(NamedTuple):
+    """Each connection is a pair of the caller's port and the port that it called."""
+
+    open: set[tuple[int, int]]
+    closed: set[tuple[int, int]]
 
 
 @cache
@@ -84,13 +92,29 @@ def query_tcp_socket(
 
 def list_listening_ports(pid: int, protocol: str = "tcp") -> set[int]:
     """Return the ports on which any process listens in the network of `pid`. psutil sees only this network."""
-    ports = set()
+    wanted = _LISTEN_STATE if protocol == "tcp" else _UNCONNECTED_STATE
+    return {local for local, _, state in _read_socket_table(pid, protocol) if state == wanted}
+
+
+def list_tcp_connections(ports: Container[int]) -> TcpConnections:
+    """Return the connections to `ports`. One that closed without a reset stays for 60 s. Other systems report none."""
+    connections = TcpConnections(open=set(), closed=set())
+    for local, remote, state in _read_socket_table(os.getpid(), "tcp"):
+        found = connections.closed if state == _TIME_WAIT_STATE else connections.open
+        if remote in ports:
+            found.add((local, remote))
+        elif local in ports:  # only the end that closes first is kept, which can be the server's
+            found.add((remote, local))
+    return connections
+
+
+def _read_socket_table(pid: int, protocol: str) -> Iterator[tuple[int, int, str]]:
+    """Yield the local port, the remote port and the state of each socket in the network of `pid`."""
     for table in (protocol, f"{protocol}6"):
         with suppress(OSError), open(f"/proc/{pid}/net/{table}", encoding="ascii") as rows:
-            for _, local, _, state, *_ in map(str.split, rows):
-                if state == (_LISTEN_STATE if protocol == "tcp" else _UNCONNECTED_STATE):
-                    ports.add(int(local.rpartition(":")[2], 16))
-    return ports
+            rows.readline()  # the header
+            for _, local, remote, state, *_ in map(str.split, rows):
+                yield int(local.rpartition(":")[2], 16), int(remote.rpartition(":")[2], 16), state
 
 
 def list_udp_ports(pid: int) -> set[int]:

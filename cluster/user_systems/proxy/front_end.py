@@ -10,6 +10,7 @@ from contextlib import ExitStack
 from enum import StrEnum
 from typing import Final
 
+from cluster.net.dials import OWN_DIALS
 from cluster.runtime.platform.socket_owners import TcpAddress
 from cluster.runtime.platform.sockets import set_connection_option
 from cluster.user_systems.proxy.relay import Relay, RelayEnd, reset_on_close
@@ -169,7 +170,9 @@ async def _connect(
         if isinstance(target, str):
             await loop.create_unix_connection(lambda: end, target)
         elif create_socket is None:
-            await loop.create_connection(lambda: end, *target)
+            OWN_DIALS.begin(target[1])
+            transport, _ = await loop.create_connection(lambda: end, *target)
+            OWN_DIALS.finish(target[1], transport)
         else:
             connection = await _connect_socket(create_socket(), target)
             await loop.create_connection(lambda: end, sock=connection)

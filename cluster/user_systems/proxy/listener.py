@@ -13,6 +13,7 @@ from functools import partial
 from typing import Final
 
 from cluster.core.errors import EnvironmentFailed
+from cluster.net.dials import OWN_DIALS
 from cluster.runtime.platform.packet_drops import PacketDropper, supports_packet_drops
 from cluster.runtime.platform.socket_owners import TcpAddress
 from cluster.user_systems.proxy.front_end import HOST, FrontEnd, Refusal, create_listener
@@ -139,6 +140,7 @@ class Listener:
                     probe.settimeout(_PROBE_TIMEOUT_S)
                     probe.connect(self.route.target)
             else:
+                OWN_DIALS.begin(self.route.target_port)
                 socket.create_connection(self.route.target, _PROBE_TIMEOUT_S).close()
         except OSError as error:
             return not isinstance(error, ConnectionRefusedError)

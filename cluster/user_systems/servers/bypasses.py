@@ -3,8 +3,9 @@
 Traffic that bypasses a partition makes the run vacuous. Traffic that bypasses another fault, or that only might exist,
 causes a warning.
 
-The servers' sockets are sampled, so a short-lived connection can be missed. The kernel does not record who sends to a
-UDP port, so a port whose proxy has carried a datagram is trusted, unless a socket is connected directly to it.
+The servers' sockets are sampled, which misses the connections that `short_connections` looks for. The kernel does not
+record who sends to a UDP port, so a port whose proxy has carried a datagram is trusted, unless a socket is connected
+directly to it.
 """
 
 import asyncio

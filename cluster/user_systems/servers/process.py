@@ -44,6 +44,7 @@ from cluster.user_systems.servers.bypasses import BypassDetector
 from cluster.user_systems.servers.cluster import ServerCluster
 from cluster.user_systems.servers.disks import ServerDisk
 from cluster.user_systems.servers.monitor import list_listeners
+from cluster.user_systems.servers.short_connections import ShortConnectionDetector
 from cluster.user_systems.targets import kind_of
 
 _USERS_ADVICE = "to allow it, pass --allow-other-users, or set allow_other_users in the server file or in Lab()"
@@ -142,6 +143,8 @@ class ServerRouter:
             lookups=[network.open_lookup() for network in (Network(), *networks) if supports_socket_lookup()],
             has_private_networks=file.has_private_networks,
         )
+        on_host = () if _list_private_nodes(spec) else spec.servers
+        self._short_connections = ShortConnectionDetector(on_host, routes, clock, outbox)
         self._finish_request_id: int | None = None
         for route in routes:
             self._proxy.listen(route)
@@ -199,6 +202,7 @@ class ServerRouter:
         self._workload.check_deadlines()
         self._cluster.states.tick()
         self._tap.report()
+        self._short_connections.tick()
         for disk in self._disks.values():
             disk.tick()
         for refusal, text in _REFUSAL_TEXTS.items():
@@ -213,6 +217,7 @@ class ServerRouter:
         """Run the checks that follow the final reads, and respond to `request_id`."""
         errors = self._workload.gateway.describe_errors()  # only those of the workload
         self._bypasses.report_unused_proxies()
+        self._short_connections.check()
         self._check_undeclared_ports()
         self._tap.report()
         self._tap.logs_clients = False
@@ -254,6 +259,7 @@ class ServerRouter:
     def _set_plan(self, plan: FaultPlan, links: tuple[LinkFault, ...]) -> None:
         self._proxy.set_faults(links)
         self._bypasses.set_plan(plan)
+        self._short_connections.set_plan(plan)
         if any(link.blackhole for link in links) and not supports_packet_drops():
             self._outbox.report_problem("", "blackhole", _NO_BLACKHOLE, control.ProblemKind.WARNING)
         for node in self._spec.nodes:
