@@ -16,6 +16,7 @@ from cluster.server_file.model import Server
 
 _SUFFIXES: Final = (".pem", ".crt", ".cert", ".cer")
 _WORD: Final = re.compile(r"[\w./+@~-]+")
+# allow(prose): RFC 7468 fixes these words
 _CERTIFICATE: Final = re.compile(r"-----BEGIN CERTIFICATE-----([^-]+)-----END")
 _VALIDITY: Final = re.compile(rb"\x30[\x1e\x20]\x17\x0d(\d{12})Z")  # in DER, the sequence that begins with notBefore
 _FILE_BYTES_MAX: Final = 256 * 1024  # a larger file is no configuration
