@@ -16,6 +16,7 @@ _LASTING_MIN: Final = 5  # fewer redirects in a row can be chance, or a driver's
 _LOGIN = r"log[-_]?[io]n|sign[-_]?[io]n|sso|saml|o?auth(2|orize|enticate)?|sessions?/new"
 _ERROR = r"error|maintenance|unavailable|unauthori[sz]ed|forbidden|denied"
 # The last word of the path decides, since `/auth/done` and `/error/7/comments` can follow a success.
+# allow(prose): the decoder's name for an answer, which `expect_status` also uses
 _DEAD_END: Final = re.compile(rf"(?i)3\d\d to \S*(?<![a-z])({_LOGIN}|{_ERROR})(\.\w+)?/?")
 # These rightly lead to the login page, or are that page.
 _ACCOUNT: Final = re.compile(
@@ -52,7 +53,7 @@ def list_turned_away(kinds: Iterable[Activity]) -> list[Activity]:
     if len(turned_away) == len(work):
         return turned_away
     # Beside other work, a `GET` can be the first step of each visit.
-    return [kind for kind in turned_away if not kind.shape.startswith("GET ")]
+    return [kind for kind in turned_away if kind.shape.split()[0] != "GET"]
 
 
 def list_dead_ends(kind: Activity) -> list[str]:
