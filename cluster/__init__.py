@@ -13,4 +13,4 @@ Terms:
 # It installs the finder for the compiled modules of this package.
 from cluster.runtime import native  # noqa: F401
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
