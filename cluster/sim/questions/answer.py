@@ -37,6 +37,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
         real: The measures of what really happened, up to `real_end_us`, as far as they are known.
         real_unfinished: The names of those that are only lower bounds.
         is_live: Whether `real` is of a live run. Otherwise it is of `original`.
+        is_reenactment: Whether `original` only simulates a live run.
         original: The debugged run itself, which is not one of the reruns.
         unchanged, changed: A typical pair of reruns, which differ only by the change.
         unchanged_overrides, overrides: The `Setup.overrides` of these two.
@@ -59,6 +60,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     real_end_us: Micros
     real_unfinished: tuple[str, ...]
     is_live: bool
+    is_reenactment: bool
     original: Observation
     unchanged: Observation
     changed: Observation

@@ -87,6 +87,7 @@ def answer_question(
         real_end_us=real.end_us,
         real_unfinished=real.unfinished,
         is_live=real.is_live,
+        is_reenactment=question.setup.reenactment is not None,
         original=actual,
         unchanged=original[shown],
         changed=changed[shown],

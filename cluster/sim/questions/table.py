@@ -31,7 +31,7 @@ _LABELS = {
 
 
 def draw_table(answer: Answer, width: int) -> list[Row]:
-    real_title = "live" if answer.is_live else "this run"
+    real_title = _name_real_run(answer, is_live=answer.is_live)
     table = _list_zone_rows(answer)
     table.append(([f"{answer.seeds} RERUNS EACH", real_title, "as it was", "what if", ""], "axis"))
     for name in _LABELS:
@@ -43,10 +43,18 @@ def draw_table(answer: Answer, width: int) -> list[Row]:
     return [[(gap.join(map(str.ljust, cells, widths, strict=True)).rstrip(), style)] for cells, style in table]
 
 
+def _name_real_run(answer: Answer, *, is_live: bool) -> str:
+    if is_live:
+        return "live"
+    # A re-enactment can go on past the end of the live run. "This run" would credit the lab with those figures.
+    return "simulated" if answer.is_reenactment else "this run"
+
+
 def _list_zone_rows(answer: Answer) -> list[tuple[list[str], str]]:
     if not answer.zones:
         return []
-    rows = [(["MEDIAN WRITE", "live" if answer.are_zones_live else "this run", "as it was", "what if", ""], "axis")]
+    real_title = _name_real_run(answer, is_live=answer.are_zones_live)
+    rows = [(["MEDIAN WRITE", real_title, "as it was", "what if", ""], "axis")]
     for zone in answer.zones:
         real = format_medians(zone.real) if zone.real else _UNKNOWN
         cells = [f"  from {zone.zone}", real, format_medians(zone.original), format_medians(zone.changed)]

@@ -20,6 +20,7 @@ from cluster.sim.questions.faults import list_faults
 from cluster.sim.questions.observation import Observation, Observer
 from cluster.sim.questions.question import build_question
 from cluster.sim.questions.reruns import answer_question
+from cluster.sim.questions.table import draw_table
 from cluster.sim.reenactment.live_run import USED_EVENTS
 from cluster.sim.reenactment.search import reenact
 from cluster.sim.repros.repro import build_repro, decode_repro, encode_repro, replay
@@ -370,6 +371,7 @@ def test_fault_that_began_before_the_simulation_is_not_compared_with_the_live_ru
     assert answer.premise.startswith("without fault #1 (pause n")
     assert list_codes(answer)[0] == "fault_moved"
     assert not answer.is_live
+    assert draw_table(answer, 80)[0][0][0].split()[3] == "simulated"
 
 
 @pytest.mark.exhaustive
