@@ -148,23 +148,25 @@ class ServerMonitor:
     ) -> None:
         """Report a server that does not work again within the time that it may take to start. All faults have ended.
 
-        `try_read` is the workload's method for this server. An exit or an overdue start has its own report.
+        `try_read` is the workload's method for this server. An exit has its own report.
         """
         probes.PROBED_NODE.set(self._server.node)
         timeout_us = self._options.init_timeout_us
         deadline_us = self._clock.lab_us + timeout_us
-        while is_running() and not self.is_start_overdue:
+        while is_running():
+            if self.is_start_overdue and not self._options.observes_recovery:
+                return  # the start has had its own warning
             await self._clock.wait_until_running()
-            if not self._is_starting:
-                reason = await self._explain_unrecovered(await try_read())
-                if not reason:
-                    return
-                if self._clock.lab_us >= deadline_us:
-                    wait = f"{timeout_us / SECOND:g} s after the run ended"
-                    text = f"{self._server.name} never recovered: {wait}, {reason}; {_SLOW_ADVICE}"
-                    kind = ProblemKind.UNRECOVERED if self._options.observes_recovery else ProblemKind.WARNING
-                    self._outbox.report_problem(self._server.node, "recovery", text, kind)
-                    return
+            reason = "it is still not ready" if self._is_starting else await self._explain_unrecovered(await try_read())
+            if not reason:
+                return
+            has_had_time = self.is_start_overdue or not self._is_starting
+            if has_had_time and self._clock.lab_us >= deadline_us:
+                wait = f"{timeout_us / SECOND:g} s after the run ended"
+                text = f"{self._server.name} never recovered: {wait}, {reason}; {_SLOW_ADVICE}"
+                kind = ProblemKind.UNRECOVERED if self._options.observes_recovery else ProblemKind.WARNING
+                self._outbox.report_problem(self._server.node, "recovery", text, kind)
+                return
             await asyncio.sleep(ROLE_INTERVAL_S)
 
     async def _explain_unrecovered(self, read_error: str | None) -> str:

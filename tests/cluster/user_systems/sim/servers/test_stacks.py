@@ -99,6 +99,13 @@ def test_probe_of_a_restarted_server_does_not_reach_the_other(run, probe):
     assert len(outcome.warnings) == 1
 
 
+def test_server_that_never_gets_ready_again_does_not_pass(run):
+    slow = "os.path.exists('{data}/once') and time.sleep(1e6); os.mkdir('{data}/once')"
+    outcome, _ = run("ready_timeout = '2s'\n" + serve("a", first=slow), "at 1 crash a for 100ms")
+    assert outcome.verdict is Verdict.UNKNOWN
+    assert "a never recovered: 2 s after the run ended, it is still not ready" in outcome.reason
+
+
 def test_probe_that_reaches_an_earlier_server_is_noted(run):
     outcome, _ = run(serve("a") + serve("b", keys=FIXED + "depends_on = ['a']", first="time.sleep(1)"))
     assert outcome.notes["shared port"].startswith("a probe of b reached a, which had opened port 7100 first")
