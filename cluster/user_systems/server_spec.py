@@ -3,6 +3,7 @@
 The command line and the Python API both use this module.
 """
 
+import re
 import shutil
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
@@ -13,6 +14,7 @@ from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
+from cluster.processes.accounts import has_other_logins
 from cluster.processes.ports import PORTS_PER_LAB_MAX, is_free
 from cluster.processes.valkey import find_embedded_valkey
 from cluster.runtime.platform import namespaces, sync_calls, volumes
@@ -33,6 +35,7 @@ READY_TIMEOUT_US: Final[Micros] = 30 * SECOND
 
 _DEFAULT_OPTIONS = UserNodeOptions(command=())  # each server has its own command in the file
 _REDIS_PROGRAMS = ("redis-server", "valkey-server")
+_TRUST = re.compile(r"auth(=|: )trust")  # for initdb, or in the configuration of Patroni
 
 
 def build_server_spec(
@@ -185,6 +188,7 @@ def _explain_impossible_fault(kind: str, file: ServerFile) -> str:
 
 def _choose_networks(file: ServerFile) -> ServerFile:
     """Give every port of a private network a proxy, or turn off what needs namespaces if there are none."""
+    _reject_open_superuser(file)
     if file.needs_namespaces and (reason := namespaces.explain_unavailable()):
         servers = tuple(replace(server, disk_bytes=0) for server in file.servers)
         return replace(file, servers=servers, has_private_networks=False, fallback_reason=reason)
@@ -195,11 +199,33 @@ def _choose_networks(file: ServerFile) -> ServerFile:
 
 def _shield_presets(file: ServerFile) -> ServerFile:
     """Hide the PostgreSQL preset from other users. It needs no password, and its superuser can run any program."""
-    exposed = [server for server in file.servers if server.url == PRESETS["postgres"].url]
+    exposed = filter(_is_postgres_preset, file.servers)
     nodes = tuple(server.node for server in exposed if set(server.ports) == set(server.proxied))
     if not nodes or file.allow_other_users or namespaces.explain_unavailable():
         return file
     return replace(file, shielded_nodes=nodes)
+
+
+def _is_postgres_preset(server: Server) -> bool:
+    return server.url == PRESETS["postgres"].url
+
+
+def _reject_open_superuser(file: ServerFile) -> None:
+    """On a shared machine, do not start a PostgreSQL whose only protection would have been a private network."""
+    if file.allow_other_users:
+        return
+    for server in file.servers:
+        setup = "\n".join((*server.init, *server.command, *server.files.values()))
+        relies_on_network = file.has_private_networks or _is_postgres_preset(server)
+        if not (relies_on_network and _TRUST.search(setup)):
+            continue
+        reason = namespaces.explain_unavailable()
+        if reason and has_other_logins():
+            raise EnvironmentFailed(
+                f"{file.path}: another user is logged in, and could run programs as you through {server.name}, which "
+                f"has no password and no private network, because {reason}; if you trust that user, set "
+                "allow_other_users = true in the file (`faultline examples` copies the shipped ones)"
+            )
 
 
 def _check_volume_sizes(file: ServerFile) -> None:

@@ -2,13 +2,18 @@
 
 import socket
 import sys
+from pathlib import Path
+from types import SimpleNamespace
 
+import psutil
 import pytest
 
 from cluster.commands.grammar import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes.valkey import find_embedded_valkey
+from cluster.runtime.platform import namespaces
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.user_systems import server_spec
 from cluster.user_systems.server_spec import build_server_spec, dialect_of
 
 SERVER = f'[server.db]\ncommand = ["{sys.executable}"]\nports = ["client"]\n'
@@ -205,3 +210,21 @@ def test_localhost_is_the_loopback_address_on_which_the_server_listens(refused_p
 def test_other_users_are_allowed_only_on_request(build):
     specs = [build(SERVER), build(SERVER, allow_other_users=True), build(f"allow_other_users = true\n{SERVER}")]
     assert [spec.user_nodes.servers.allow_other_users for spec in specs] == [False, True, True]
+
+
+@pytest.mark.parametrize("example", ["", "postgres", "postgres-drill", "patroni", "patroni-drill"])
+def test_postgres_without_a_private_network_is_refused_on_a_shared_machine(build, monkeypatch, example):
+    path = Path(server_spec.__file__).parents[1] / f"examples/{example}.toml"
+    text = path.read_text() if example else '[server.db]\npreset = "postgres"\n'
+    logins = [SimpleNamespace(name="root"), SimpleNamespace(name="ann")]
+    monkeypatch.setenv("LOGNAME", "ann")
+    monkeypatch.setattr(psutil, "users", lambda: logins)
+    monkeypatch.setattr(namespaces, "explain_unavailable", lambda: "namespaces exist only on Linux")
+    monkeypatch.setattr(server_spec, "require_programs", lambda _file: None)
+    assert build(text).user_nodes.servers.private_nodes == ()
+    logins.append(SimpleNamespace(name="bob"))
+    with pytest.raises(EnvironmentFailed, match="another user is logged in, and could run programs as you through"):
+        build(text)
+    assert build(text, allow_other_users=True).user_nodes.servers.allow_other_users
+    monkeypatch.setattr(namespaces, "explain_unavailable", lambda: "")
+    assert build(text).user_nodes.servers.private_nodes
