@@ -129,7 +129,8 @@ def test_setup_step_that_times_out_is_quoted_and_saved(capsys):
     Path("cache.toml").write_text(f'{CACHE}[setup.schema]\ncommand = ["sh", "-c", "{script}"]')
     assert run(["sim", "cache.toml", "--seeds", "0..0", "--ready-timeout", "2s", "--log-dir", "logs"]) == 4
     assert 'schema did not finish within 2 s (ready_timeout); its last line was "waiting.."' in capsys.readouterr().err
-    assert re.fullmatch(r"# .*\n0\.\d{6} login \*\*\*\n2\.\d{6} waiting\.\.\n", Path("logs/schema.log").read_text())
+    log = Path("logs/schema.log").read_text()
+    assert re.fullmatch(r"# .*\n0\.\d{6} login \*\*\*\n2\.\d{6} waiting\.\.\n# faultline checksum \w+\n", log)
 
 
 @pytest.mark.parametrize(
