@@ -61,6 +61,7 @@ class PipedProcess:
 
     def _watch_pipes(self) -> None:
         os.set_blocking(self._stdin, False)
+        self.has_backlog = False  # the last `transfer` may have left output in a pipe
         self.open_outputs = {self._stdout: self.stdout, self._stderr: self.stderr}
         self._poll = select.poll()
         for descriptor in self.open_outputs:
@@ -72,6 +73,7 @@ class PipedProcess:
     def transfer(self, timeout_ms: int = _POLL_MS) -> int:
         """Write pending input and read available output. Return the number of bytes read."""
         received_bytes = 0
+        self.has_backlog = False
         for descriptor, _ in self._poll.poll(timeout_ms):
             if descriptor == self._stdin:
                 self._poll.unregister(descriptor)
@@ -79,6 +81,7 @@ class PipedProcess:
             elif data := os.read(descriptor, _READ_BYTES):
                 self.open_outputs[descriptor] += data
                 received_bytes += len(data)
+                self.has_backlog |= len(data) == _READ_BYTES
             else:
                 self._poll.unregister(descriptor)
                 del self.open_outputs[descriptor]

@@ -216,9 +216,10 @@ class NodeProcess:
                 self.pipes.write(response + b"\n")
             if received_bytes > _TURN_BYTES_MAX:
                 raise self._describe_hang(f"wrote more than {_TURN_BYTES_MAX >> 20} MiB without becoming idle")
+            was_held = report is not None or self.pipes.has_backlog
             if self._debugger is not None and self._debugger.is_inspected:
                 self._debugger.attend()
-            elif busy.measure_s(was_held=report is not None) > (0 if self.expects_hang else self._busy_limit_s):
+            elif busy.measure_s(was_held=was_held) > (0 if self.expects_hang else self._busy_limit_s):
                 raise self._describe_hang(f"did not become idle within {self._busy_limit_s:g} s of real time")
             stdout_bytes = len(stdout)
             received_bytes += self.pipes.transfer()
