@@ -325,7 +325,7 @@ def test_hung_node_ends_the_sweep_with_its_stack_and_a_shrunk_repro(sim, monkeyp
 def test_idle_node_does_not_look_hung_while_a_starved_simulator_reads_its_output(sim, monkeypatch):
     monkeypatch.setattr(pipes, "_READ_BYTES", 8)
     monkeypatch.setattr(pipes, "time", SimpleNamespace(monotonic=itertools.count().__next__))  # a second for each read
-    options = ("-w", "g-counter", "-n", "1", "--rate", "20", "--for", "1s", "--seeds", "0..0")
+    options = ("-w", "g-counter", "-n", "1", "--rate", "20", "--for", "2s", "--faults", "none", "--seeds", "0..0")
     code, out, err = sim(*NODE, *options)
     assert code == 0, out + err
 
