@@ -18,7 +18,7 @@ def test_only_server_that_restarts_is_read_again(may_restart, expected):
         on_result(outcomes[-1], None)
 
     clients = SimpleNamespace(ready=set(), create=lambda node: Mock(node=node), invoke=invoke)
-    workload = Mock(convergence_timeout_us=10 * SECOND, final_operations=lambda _: iter(["read"]))
+    workload = Mock(convergence_timeout_us=10 * SECOND, final_batches=1, final_operations=lambda _: iter(["read"]))
     clock, on_done = SimpleNamespace(lab_us=1), Mock()
     reads = FinalReads(workload, clients, ["n1"], 0, clock, on_done, may_restart=may_restart)
     while not on_done.called:
