@@ -367,7 +367,7 @@ AFTER_FAILED_SYNC = {
     "write(fd, b'y'), fsync(fd)": DROPPED[:4096] + WRITTEN[4096:] + b"y",
     "pwrite(fd, b'x' * 5000, 0), fsync(fd)": WRITTEN,
     "ftruncate(fd, 0), ftruncate(fd, 3), fsync(fd)": bytes(3),
-    "fsync(create('a'))": WRITTEN,
+    "fsync(create('a'))": DROPPED,
     "None; fsync(fd)": WRITTEN,
 }
 
@@ -382,3 +382,11 @@ def test_retry_of_a_failed_sync_saves_only_rewritten_pages(node, script):
         with node.running():
             node.run(after_restart)
     assert node.lose_power() == {"a": AFTER_FAILED_SYNC[script]}
+
+
+def test_sync_through_a_descriptor_that_was_already_open_saves_the_pages(node):
+    """Linux would have reported the failure to that descriptor too, so a correct program would have seen it."""
+    with node.running(disk_fails=1, **TIMED):
+        assert node.run("bool(other := create('a'))", "write(fd, b'x' * 5000)", "fsync(fd)")[-1] == "EIO"
+        node.run("!disk_fails 0", "fsync(other)")
+    assert node.lose_power() == {"a": WRITTEN}
