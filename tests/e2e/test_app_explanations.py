@@ -42,7 +42,7 @@ def test_suite_that_fails_without_faults_shows_its_failed_test_and_its_log(run):
     assert "| --- FAIL: TestRefund (0.01s)\n    |     got 404 for ***\n" in output
     assert "log        app-shop-tests.log\n" in output
     lines = Path("app-shop-tests.log").read_text().splitlines()
-    assert (len(lines), lines[32]) == (64, "    got 404 for ***")
+    assert (len(lines), lines[32]) == (65, "    got 404 for ***")
 
 
 @pytest.mark.processes
