@@ -88,10 +88,6 @@ class ServerWorkload:
         if isinstance(self._workload, DurableKv):
             self._workload.may_reread = False
 
-    def forget_old_slots(self) -> None:
-        if isinstance(self._workload, DurableKv):
-            self._workload.forget_old_slots()
-
     def next_operation(self, client: Client) -> Operation:
         return self._workload.next_operation(client)
 

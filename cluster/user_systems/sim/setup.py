@@ -164,11 +164,6 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
             accept a write.
         follows_requests: Whether an application's run waits for its requests to recover and its drivers to exit, and
             matches patterns as scripts do.
-        spares_native_syncs: Whether a power loss spares the files of a node whose shim may have missed a sync.
-        follows_disk_closely: Whether a power loss can undo the stores to a mapped file, and loses the data of a failed
-            sync that was retried through a new descriptor.
-        follows_certificates: Whether servers see a date at which their certificates are valid.
-        reads_old_slots: Whether the final reads cover more than the last 2,000 slots (see `DurableKv`).
         resolves_names: Whether servers can be reached by name, and at a `proxy_port`.
         masked_in_shapes: What the shapes of requests lack. The aimed faults name those shapes.
         keeps_lock_files: Whether a power loss spares the contents of a server's lock files, as with `is_explored`.
@@ -199,10 +194,6 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     extends_final_checks: bool = True
     resolves_names: bool = True
     follows_requests: bool = True
-    spares_native_syncs: bool = True
-    follows_disk_closely: bool = True
-    follows_certificates: bool = True
-    reads_old_slots: bool = True
     masked_in_shapes: ShapeMasks = "secrets"
     keeps_lock_files: bool = False
     skipped_stalls: tuple[Stall, ...] = ()

@@ -38,10 +38,6 @@ class DurableKv(LinKv):
         self._reread_us: Micros | None = None
         self.may_reread = True
 
-    def forget_old_slots(self) -> None:
-        """Read back only the recent slots, so that an older repro gives its stored run."""
-        self._acknowledged = deque(maxlen=RECENT_SLOTS)
-
     @property
     def final_batches(self) -> int:
         return max(1, math.ceil(len(self._acknowledged) / RECENT_SLOTS))

@@ -74,8 +74,7 @@ class Machine:
         self._seed = setup.seed
         self._is_server = setup.options.servers is not None
         self._keeps_lock_files = self._is_server and (setup.keeps_lock_files or setup.is_explored)
-        self._spares_native_syncs = setup.spares_native_syncs and not is_native
-        self._follows_closely = setup.follows_disk_closely
+        self._is_native = is_native
         self._clock = clock
         self._kept = {change.number for change in setup.kept_changes if change.node == node}
         self._operation_count = 0
@@ -86,7 +85,7 @@ class Machine:
         self.file_table = FileTable.of_servers(data_dir.parent) if self._is_server else FileTable.of_node(data_dir)
         self.disk: Disk | None = None
         if can_lose_power and is_native:
-            self.disk = NativeDisk(data_dir, self.file_table, follows_mappings=self._follows_closely)
+            self.disk = NativeDisk(data_dir, self.file_table)
         elif can_lose_power:
             self.disk = Disk(data_dir, follows_moves=setup.simulates_directories)
         self.aim: CrashAim | None = None
@@ -104,12 +103,12 @@ class Machine:
 
     @property
     def follows_mappings(self) -> bool:
-        return self._follows_closely and isinstance(self.disk, NativeDisk)
+        return isinstance(self.disk, NativeDisk)
 
     def mark_durable(self) -> None:
         """Make the files of a stopped server durable, and follow them from now on by the lenient rules for servers."""
         if self.disk is not None:
-            disk = NativeDisk(self._data_dir, self.file_table, is_lenient=True, follows_mappings=self._follows_closely)
+            disk = NativeDisk(self._data_dir, self.file_table, is_lenient=True)
             disk.pinned_paths = self.disk.pinned_paths
             disk.untested_paths = self.disk.untested_paths
             self.disk = disk
@@ -121,7 +120,7 @@ class Machine:
             self.disk.keep_all()
 
     def record_imports(self, paths: Sequence[str]) -> None:
-        if self._spares_native_syncs and self.disk is not None and any(map(can_sync, paths)):
+        if not self._is_native and self.disk is not None and any(map(can_sync, paths)):
             self.disk.expect_native_syncs()
 
     def end_process(self) -> None:
@@ -198,7 +197,7 @@ class Machine:
 
     def complete_sync(self, thread: int, result: SyncResult) -> None:
         if isinstance(self.disk, NativeDisk):
-            self.disk.complete_sync(thread, result if self._follows_closely else result._replace(is_only_fd=0))
+            self.disk.complete_sync(thread, result)
 
     def record_outside(self, file: OutsideFile | None) -> None:
         if self.disk is not None and file is not None:

@@ -61,14 +61,11 @@ class NativeDisk(Disk):
     Before each operation and each power loss, pass the results of `find_stores` to `finish`.
     """
 
-    def __init__(
-        self, data_dir: Path, file_table: FileTable, *, is_lenient: bool = False, follows_mappings: bool = True
-    ) -> None:
+    def __init__(self, data_dir: Path, file_table: FileTable, *, is_lenient: bool = False) -> None:
         super().__init__(data_dir)
         self._root = _read_tree(str(data_dir))
         self._is_lenient = self._orders_relinks = is_lenient
         self._file_table = file_table
-        self._follows_mappings = follows_mappings
         self._mapped: dict[Inode, MappedCopy] = {}
         self._stores: dict[FileOperation, tuple[Inode, Pieces, Pieces]] = {}  # with the old and the new sectors
         self._failed: dict[Inode, FailedPages] = {}
@@ -184,7 +181,7 @@ class NativeDisk(Disk):
 
     def _follow_mapping(self) -> None:
         inode = self._find(self._names)
-        if not self._follows_mappings or inode is None or inode in self._mapped or inode.file_type != stat.S_IFREG:
+        if inode is None or inode in self._mapped or inode.file_type != stat.S_IFREG:
             return
         if inode.is_pinned or self._names[-1].endswith(SCRATCH_SUFFIX):
             return

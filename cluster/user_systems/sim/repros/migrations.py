@@ -10,7 +10,7 @@
 | 12 | `signatures`, `CrashPoint.tears`, and the facts of a story as fields |
 | 13 | Patterns that end in `returns data`, and the results of an application's requests and checks |
 | 14 | The options of a cell of `app`, `Dependencies.checksums`, and two more aimed faults |
-| 15 | Masked arguments and scripts, `ProgramSetup.masked_in_shapes`, more switches, and the failure's `rate` |
+| 15 | Masked arguments and scripts, `ProgramSetup.masked_in_shapes`, `heals_by_listed_id`, and a failure's `rate` |
 
 `ProgramSetup` has a switch only where an older repro would otherwise not repeat its stored run.
 """
@@ -28,11 +28,7 @@ _SWITCHES: Final = (
     "numbers_repetitions",  # 11
     "resolves_names",  # 13
     "follows_requests",  # 13
-    "spares_native_syncs",  # 15
     "heals_by_listed_id",  # 15
-    "follows_disk_closely",  # 15
-    "follows_certificates",  # 15
-    "reads_old_slots",  # 15
 )
 # The server files and their programs in 0.7.0, whose repros do not record what was shipped.
 _FIRST_SHIPPED: Final = (

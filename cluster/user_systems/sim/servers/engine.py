@@ -129,8 +129,6 @@ class ServerEngine:
         self._workload.gateway.request_ids = itertools.count(1)  # by which shrinking finds a witness's operations
         if not setup.extends_final_checks:
             self._workload.skip_rereads()
-        if not setup.reads_old_slots:
-            self._workload.forget_old_slots()
         self._running: set[NodeId] = set()
         self._adapters: dict[NodeId, Program] = {}
         self.exited_adapters: set[NodeId] = set()

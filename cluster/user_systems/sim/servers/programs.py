@@ -115,7 +115,7 @@ class Programs:
             "logs_stdout": 1,
             "batch_time_max": SECOND * NANOS_PER_US,  # a server reads the clock without a trap
         }
-        self._earliest_s = self._find_earliest_s() if setup.follows_certificates else 0
+        self._earliest_s = self._find_earliest_s()
         self._uptimes_ns: dict[str, int] = {}
         self._last_start_us: Micros = -1
         self.start_count = 0

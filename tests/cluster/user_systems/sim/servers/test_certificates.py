@@ -54,12 +54,11 @@ def test_certificates_that_a_table_names_are_found(tmp_path, fields, is_found):
 
 @needs("native")
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("is_current", [True, False])
-def test_only_an_older_repro_keeps_a_date_before_the_certificate(tmp_path, is_current):
+def test_server_starts_an_hour_after_its_certificate_was_issued(tmp_path):
     code = "print(int(time.time())); time.sleep(1e6)"
     (tmp_path / "lab.toml").write_text(python_table("server.a", code, "env.CERT = '{dir}/tls/node.crt'"))
     events = []
     with open_sweep(tmp_path / "lab.toml", for_s=1, faults="none") as (launcher, plan):
-        run_program(launcher, replace(choose_setup(plan, 0), follows_certificates=is_current), events.append)
+        run_program(launcher, choose_setup(plan, 0), events.append)
     [date_s] = [int(line.text) for event in events if isinstance(event, StderrLogged) for line in event.lines]
-    assert date_s == (ISSUED_S + 3_600 if is_current else 1_700_000_000)
+    assert date_s == ISSUED_S + 3_600
