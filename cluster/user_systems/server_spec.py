@@ -193,21 +193,28 @@ def _choose_networks(file: ServerFile) -> ServerFile:
         servers = tuple(replace(server, disk_bytes=0) for server in file.servers)
         return replace(file, servers=servers, has_private_networks=False, fallback_reason=reason)
     if file.has_private_networks:
-        return replace(file, servers=tuple(replace(server, proxied=server.ports) for server in file.servers))
+        return replace(file, servers=tuple(map(_proxy_every_port, file.servers)))
     return _shield_presets(file)
 
 
 def _shield_presets(file: ServerFile) -> ServerFile:
     """Hide the PostgreSQL preset from other users. It needs no password, and its superuser can run any program."""
-    exposed = filter(_is_postgres_preset, file.servers)
-    nodes = tuple(server.node for server in exposed if set(server.ports) == set(server.proxied))
+    nodes = tuple(server.node for server in file.servers if _is_postgres_preset(server))
     if not nodes or file.allow_other_users or namespaces.explain_unavailable():
         return file
-    return replace(file, shielded_nodes=nodes)
+    servers = (_proxy_every_port(server) if server.node in nodes else server for server in file.servers)
+    return replace(file, servers=tuple(servers), shielded_nodes=nodes)
+
+
+def _proxy_every_port(server: Server) -> Server:
+    """The proxies are the only way into a server's own network."""
+    return replace(server, proxied=server.ports)
 
 
 def _is_postgres_preset(server: Server) -> bool:
-    return server.url == PRESETS["postgres"].url
+    """A table can replace the preset's `init`, or lose its URL by turning off the proxy."""
+    preset = PRESETS["postgres"]
+    return server.url == preset.url or server.init == preset.table.init
 
 
 def _reject_open_superuser(file: ServerFile) -> None:

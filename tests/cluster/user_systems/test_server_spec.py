@@ -212,10 +212,15 @@ def test_other_users_are_allowed_only_on_request(build):
     assert [spec.user_nodes.servers.allow_other_users for spec in specs] == [False, True, True]
 
 
-@pytest.mark.parametrize("example", ["", "postgres", "postgres-drill", "patroni", "patroni-drill"])
-def test_postgres_without_a_private_network_is_refused_on_a_shared_machine(build, monkeypatch, example):
-    path = Path(server_spec.__file__).parents[1] / f"examples/{example}.toml"
-    text = path.read_text() if example else '[server.db]\npreset = "postgres"\n'
+PRESET_CHANGES = {"preset": "", "no-proxy": "proxied = []", "more-ports": 'ports = ["client", "metrics"]'}
+
+
+@pytest.mark.parametrize("name", [*PRESET_CHANGES, "postgres", "postgres-drill", "patroni", "patroni-drill"])
+def test_postgres_without_a_private_network_is_refused_on_a_shared_machine(build, monkeypatch, name):
+    if name in PRESET_CHANGES:
+        text = f'[server.db]\npreset = "postgres"\n{PRESET_CHANGES[name]}'
+    else:
+        text = (Path(server_spec.__file__).parents[1] / f"examples/{name}.toml").read_text()
     logins = [SimpleNamespace(name="root"), SimpleNamespace(name="ann")]
     monkeypatch.setenv("LOGNAME", "ann")
     monkeypatch.setattr(psutil, "users", lambda: logins)
