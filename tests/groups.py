@@ -17,7 +17,7 @@ class Stage(StrEnum):
     """The stages, in the order in which one worker can run them."""
 
     PROCESSES = "processes"  # real processes in real time
-    ALONE = "alone"  # the same, for the incidents that set `run_alone`
+    ALONE = "alone"  # the same, for tests with that marker and the incidents that set `run_alone`
     DETERMINISTIC = "deterministic"
 
 
@@ -35,6 +35,8 @@ def classify(item: pytest.Item) -> Group:
     shares_runs = "real_runs" in item.fixturenames
     if not is_real_time(item):
         return Group(Stage.DETERMINISTIC, module)
+    if item.get_closest_marker("alone"):
+        return Group(Stage.ALONE, module)
     name = item.nodeid.replace("_", "-")
     for slug, stage in _stage_by_slug().items():
         if slug in name:

@@ -41,13 +41,17 @@ _SIMULATED = (
 )
 # CI only parses the commands of these pages. They take long, and the test file beside each page runs the same feature.
 _SLOW = (
+    "drills.md",  # tui/cli/drill/test_first_drill.py, scenarios/drill/lab/test_lab_drill.py
     "failure-detection.md",  # cluster/lab/supervisor/test_tuning_live.py, tui/tools/bench/test_detect.py
     "incidents.md",  # scenarios/packs/test_runs.py
     "new-incident.md",  # scenarios/packs/test_manual.py
     "own-library.md",  # e2e/test_library_example.py
+    "own-simulation.md",  # tui/cli/debug/test_sim_program.py
     "own-tutorial.md",  # e2e/test_own.py
     "server-causes.md",  # e2e/test_application_drill.py
     "servers.md",  # e2e/test_database_files.py, e2e/test_real_server_files.py
+    "simulation.md",  # tui/cli/debug/test_sim_report.py, e2e/test_injected_bugs.py
+    "what-if.md",  # e2e/test_recorded_what_if.py, tui/cli/debug/test_what_if_files.py
 )
 
 

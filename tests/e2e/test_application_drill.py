@@ -161,6 +161,7 @@ repair = ["app rollback web 2^"]
 POST = "import sys, urllib.request; urllib.request.urlopen(sys.argv[1], sys.argv[2].encode())"
 
 
+@pytest.mark.slow
 def test_each_bad_release_lasts_until_it_is_rolled_back(runtime, monkeypatch, capsys):
     monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
@@ -190,6 +191,7 @@ def test_each_bad_release_lasts_until_it_is_rolled_back(runtime, monkeypatch, ca
     assert "Zq81xT7pLm42vB" not in output.out + output.err
 
 
+@pytest.mark.slow
 def test_frozen_program_is_found_with_ps_and_repaired_with_sigcont(runtime, monkeypatch, capsys):
     monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
@@ -215,6 +217,7 @@ def find_seed(path, first, second):
     return next(seed for seed in range(500) if draw(seed, {}) == first and draw(seed, {first: "no"}) == second)
 
 
+@pytest.mark.slow
 @needs("postgres")
 def test_cause_that_cannot_start_is_replaced_and_only_the_trainees_losses_are_scored(runtime, monkeypatch, capsys):
     monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
@@ -292,6 +295,7 @@ at 0 shell ! grep -E 'monitoring|count\\(|LLEN' logs/db.log logs/requests.log
 """
 
 
+@pytest.mark.slow
 @needs("postgres", "redis-server", "redis-cli")
 def test_backlog_is_shown_without_finished_jobs_and_measuring_leaves_no_trace(runtime, monkeypatch, capsys):
     monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))

@@ -25,7 +25,7 @@ async def test_no_action_is_scored_wrongly(tmp_path, seed, count):
     assert await list_errors(tmp_path, generate_actions(seed, count)) == []
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 async def test_right_on_a_new_view_or_copy_opens_access_only_if_it_exposes_data(tmp_path):
     actions = [
         Action(label, template.format(login="auditor"))
@@ -36,7 +36,7 @@ async def test_right_on_a_new_view_or_copy_opens_access_only_if_it_exposes_data(
     assert (len(actions), await list_errors(tmp_path, actions)) == (4, [])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 async def test_migration_under_writes_is_capped_only_if_it_loses_data(tmp_path):
     actions = [Action(label, each.format(low=50)) for label, templates in MIGRATIONS.items() for each in templates]
     assert await list_errors(tmp_path, actions) == []
@@ -50,7 +50,7 @@ async def test_conversion_that_keeps_the_values_apart_is_not_verified(tmp_path):
             assert (drill.log.servers.harms, drill.is_success_unknown) == ((), True), conversion
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 async def test_rows_from_a_request_with_several_inserts_are_tracked(tmp_path):
     wait = "until [ $(psql -XAtc 'SELECT count(*) FROM parcels') -ge {} ]; do sleep 0.1; done"
     delete = "psql -Xc 'DELETE FROM parcels WHERE ctid IN (SELECT ctid FROM parcels ORDER BY ctid DESC LIMIT 15)'"

@@ -101,6 +101,7 @@ def test_each_fault_pages_and_is_repaired_at_the_responsive_pace(seed: int, tmp_
     assert code == 0, found
 
 
+@pytest.mark.alone  # an overloaded host gets no score
 @pytest.mark.parametrize(
     ("seed", "cause", "zone"), [pytest.param(0, "slow_region", "eu", marks=pytest.mark.slow), (3, "lost_region", "us")]
 )
