@@ -207,6 +207,15 @@ def test_planted_error_fails_the_audit(runs, name):
     assert any(is_caught(*run, *PLANTED[name]) for run in runs.values())
 
 
+def test_silence_includes_the_pause_of_an_observer_that_already_suspected_the_peer():
+    """n2 is down for 2 s, and n3 is paused for half of that time."""
+    runs = read_runs([126_090])
+    _, texts_by_time = runs[126_090]
+    narrations = [each.text for texts in texts_by_time.values() for each in texts if each.pair == ("n3", "n2")]
+    assert any(text.startswith("n2 was down, and silent for 2.0 s") for text in narrations)
+    assert judge_runs(runs).errors == []
+
+
 def test_screens_with_places_have_no_error(runs_with_places):
     found = judge_runs(runs_with_places)
     assert not found.errors, format_report(found)

@@ -138,7 +138,8 @@ def _find_past_silence(view: ClusterView, pair: NodePair, history: PairHistory) 
         if not is_notable_silence(history, silence):
             continue
         past = read_silence(view, pair, silence)
-        if past.suspected_after_us.keys() < _list_reached_limits(then, past.silence_us).keys():
+        has_unused_limit = past.suspected_after_us.keys() < _list_reached_limits(then, past.silence_us).keys()
+        if has_unused_limit and not past.is_suspected:
             continue  # the observer was paused in this silence, so the limits do not explain its outcome
         if not past.is_ordinary:
             return past._replace(ended_us=silence.end_us + silence.unsampled_us)
