@@ -12,7 +12,7 @@ from cluster.user_systems.application.faults import DAMAGING_VERBS, FaultHistory
 from cluster.user_systems.application.habits import Roles, is_gate
 from cluster.user_systems.application.kinds import RECURRING_MIN
 from cluster.user_systems.application.patterns import Pattern
-from cluster.user_systems.application.redirects import list_dead_ends, list_turned_away
+from cluster.user_systems.application.redirects import list_dead_ends, list_turned_away, may_be_from_guest
 
 SUCCESSES_MIN: Final = 10  # a run with fewer successful requests or operations is vacuous
 
@@ -75,18 +75,24 @@ class Evidence(NamedTuple):
         return None
 
     def _explain_redirects(self) -> Vacuity | None:
-        declarations = Declarations(self.servers)
-        roles = Roles(self.servers, self.work)
-        kinds = [each for each in roles.list_judged() if each.shape and each.caller in roles.drivers]
-        for kind in list_turned_away(kinds):
-            answers = list_dead_ends(kind)
-            is_expected = any(declarations.is_expected(kind.target, answer) for answer in answers)
-            if is_expected or declarations.is_optional(*kind.key):
-                continue
-            subject = f"`{kind.shape}` from {kind.caller} to {kind.target}"
-            reason = f"{subject} only ever got {join_words(answers, 'or')}, so it was not tested"
-            return Vacuity(reason, f"make it succeed or, if that is a success, {quote_expected(kind.target, answers)}")
+        for kind in self._list_turned_away():
+            if not may_be_from_guest(kind, self._list_driver_kinds()):
+                line = quote_expected(kind.target, list_dead_ends(kind))
+                return Vacuity(_describe_turned_away(kind), f"make it succeed or, if that is a success, {line}")
         return None
+
+    def _list_driver_kinds(self) -> list[Activity]:
+        roles = Roles(self.servers, self.work)
+        return [each for each in roles.list_judged() if each.shape and each.caller in roles.drivers]
+
+    def _list_turned_away(self) -> list[Activity]:
+        declarations = Declarations(self.servers)
+        undeclared = []
+        for kind in list_turned_away(self._list_driver_kinds()):
+            is_expected = any(declarations.is_expected(kind.target, answer) for answer in list_dead_ends(kind))
+            if not (is_expected or declarations.is_optional(*kind.key)):
+                undeclared.append(kind)
+        return undeclared
 
     def _explain_lack_of_work(self) -> Vacuity | None:
         kinds = [kind for kind in self.work.kinds if kind.is_from_driver]
@@ -122,6 +128,8 @@ class Evidence(NamedTuple):
             notes += _question_strike(struck)
         if self._explain_lack_of_work() is None:
             notes += _describe_refused(self.work.kinds)
+        if not self.is_cell and self._explain_redirects() is None:
+            notes += map(_describe_turned_away, self._list_turned_away())
         return notes
 
 
@@ -140,6 +148,11 @@ def describe_unused_servers(servers: Sequence[Server], work: Work, also_used: It
             advice = f"make the drivers' requests reach it or, if they need not, {quote_optional(server.group)}"
             unused[server.group] = f"{server.group} was given no work; {advice}"
     return unused
+
+
+def _describe_turned_away(kind: Activity) -> str:
+    subject = f"`{kind.shape}` from {kind.caller} to {kind.target}"
+    return f"{subject} only ever got {join_words(list_dead_ends(kind), 'or')}, so it was not tested"
 
 
 def _is_error(activity: Activity, answer: str, declarations: Declarations) -> bool:

@@ -17,7 +17,7 @@ _LOGIN = r"log[-_]?[io]n|sign[-_]?[io]n|sso|saml|o?auth(2|orize|enticate)?|sessi
 _ERROR = r"error|maintenance|unavailable|unauthori[sz]ed|forbidden|denied"
 # The last word of the path decides, since `/auth/done` and `/error/7/comments` can follow a success.
 # allow(prose): the decoder's name for an answer, which `expect_status` also uses
-_DEAD_END: Final = re.compile(rf"(?i)3\d\d to \S*(?<![a-z])({_LOGIN}|{_ERROR})(\.\w+)?/?")
+_DEAD_END: Final = re.compile(rf"(?i)3\d\d to \S*(?<![a-z])((?P<login>{_LOGIN})|{_ERROR})(\.\w+)?/?")
 # These rightly lead to the login page, or are that page.
 _ACCOUNT: Final = re.compile(
     rf"(?i)(?<![a-z])({_LOGIN}|{_ERROR}|log[-_]?out|sign[-_]?(out|up)|regist\w+|password|sessions?)(?![a-z])"
@@ -48,16 +48,31 @@ def describe_lasting_redirect(requests: Iterable[RequestRecord]) -> str:
 
 def list_turned_away(kinds: Iterable[Activity]) -> list[Activity]:
     """Return those kinds of the drivers' requests that have only ever led to a login or an error page."""
-    work = [kind for kind in kinds if kind.successes.count and not _ACCOUNT.search(kind.shape)]
+    work = _select_work(kinds)
     turned_away = list(filter(_is_turned_away, work))
     if len(turned_away) == len(work):
         return turned_away
     # Beside other work, a `GET` can be the first step of each visit.
-    return [kind for kind in turned_away if kind.shape.split()[0] != "GET"]
+    return [kind for kind in turned_away if not _is_read(kind)]
+
+
+def may_be_from_guest(kind: Activity, kinds: Iterable[Activity]) -> bool:
+    """Return whether a kind that is turned away only leads to a login page, while another of the writes succeeds."""
+    ends = filter(None, map(_DEAD_END.fullmatch, kind.statuses))
+    writes = [each for each in _select_work(kinds) if not _is_read(each)]
+    return all(end["login"] for end in ends) and not all(map(_is_turned_away, writes))
 
 
 def list_dead_ends(kind: Activity) -> list[str]:
     return [answer for answer in kind.statuses if _DEAD_END.fullmatch(answer)]
+
+
+def _select_work(kinds: Iterable[Activity]) -> list[Activity]:
+    return [kind for kind in kinds if kind.successes.count and not _ACCOUNT.search(kind.shape)]
+
+
+def _is_read(kind: Activity) -> bool:
+    return kind.shape.split()[0] in ("GET", "HEAD", "OPTIONS")
 
 
 def _is_turned_away(kind: Activity) -> bool:

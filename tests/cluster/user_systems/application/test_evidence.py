@@ -101,25 +101,27 @@ def test_kind_that_only_gets_errors_beside_working_ones_is_untested(status, decl
 
 
 @pytest.mark.parametrize(
-    ("request_line", "location", "has_other_work", "is_untested"),
+    ("request_line", "location", "other_work", "is_untested"),
     [
-        ("POST /orders", "/accounts/login/?next=/orders", False, True),
-        ("POST /orders", "/users/sign_in", True, True),
-        ("POST /orders", "/error", True, True),
-        ("GET /orders", "https://sso.example.com/oauth2/authorize", False, True),
-        ("GET /orders", "/login", True, False),  # the first step of each visit
-        ("POST /logout", "/login", True, False),
-        ("POST /register", "/login", False, False),
-        ("POST /orders", "/thanks", False, False),
-        ("POST /orders", "/authors/7", False, False),
+        ("POST /orders", "/accounts/login/?next=/orders", "", True),
+        ("POST /orders", "/users/sign_in", "GET /products", True),
+        ("POST /orders", "/users/sign_in", "POST /login", True),
+        ("POST /orders", "/error", "POST /cart", True),
+        ("GET /orders", "https://sso.example.com/oauth2/authorize", "", True),
+        ("GET /orders", "/login", "POST /cart", False),  # the first step of each visit
+        ("POST /logout", "/login", "POST /cart", False),
+        ("POST /register", "/login", "", False),
+        ("POST /orders", "/thanks", "", False),
+        ("POST /orders", "/authors/7", "", False),
     ],
 )
-def test_redirects_to_a_login_or_an_error_page_are_no_work(request_line, location, has_other_work, is_untested):
+def test_redirects_to_a_login_or_an_error_page_are_no_work(request_line, location, other_work, is_untested):
     def find_vacuity(**declared):
         stage = Stage(declared={"api": declared})
         stage.http(request_line, 302, count=10, header=f"Location: {location}")
         stage.http("GET /login", 200, count=10 if is_untested else 0)  # the driver follows the redirect
-        stage.http("POST /cart", 200, count=10 if has_other_work else 0)
+        if other_work:
+            stage.http(other_work, 200, count=10)
         return stage.weigh().find_vacuity()
 
     vacuity = find_vacuity()
@@ -128,6 +130,16 @@ def test_redirects_to_a_login_or_an_error_page_are_no_work(request_line, locatio
         assert vacuity.reason.startswith(f"`{request_line}` from user to api only ever got 302 to ")
         assert 'add `expect_status = ["302 to ' in vacuity.hint
         assert find_vacuity(expected_statuses=("302",)) is None
+
+
+def test_redirect_to_a_login_page_beside_a_working_write_is_only_named():
+    stage = Stage()
+    stage.http("POST /orders", 302, count=10, header="Location: /thanks")
+    stage.http("POST /account", 302, count=10, header="Location: /login")
+    evidence = stage.weigh()
+    assert evidence.find_vacuity() is None
+    (note,) = evidence.list_notes()
+    assert note == "`POST /account` from user to api only ever got 302 to /login, so it was not tested"
 
 
 def test_kinds_are_bounded_and_every_request_still_counts():
