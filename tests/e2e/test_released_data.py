@@ -483,12 +483,14 @@ def test_released_causes_file_with_listings_is_valid(runtime):
 @pytest.mark.timeout(900)
 @needs("redis-server", "redis-cli")
 @pytest.mark.usefixtures("in_tenth_release")
-def test_released_drill_script_with_lasting_changes_keeps_its_score(runtime):
+def test_released_drill_script_that_deletes_a_customer_lists_its_changes_and_is_capped(runtime):
+    """Its release scored it 91, because it compared only the orders."""
     options = ("--cause", "no_replica", "--seed", "7", "--level", "3", "--script", "drill-script.txt")
     done = faultline(runtime, "drill", "--servers", "kiosk.causes.toml", *options, within_s=800)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert "kiosk-drill: 91 of 100, 9 changes not scored" in done.stdout
-    assert "no loss" in done.stdout
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "kiosk-drill: 40 of 100, data lost, 6 changes not scored" in done.stdout
+    assert "keys customer:* in keys: 1 key deleted" in done.stdout
+    assert "slowlog-max-len: now 64 (was 128)" in done.stdout
 
 
 @pytest.mark.slow
