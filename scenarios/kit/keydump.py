@@ -23,7 +23,7 @@ return kind
 
 async def main(process: Process) -> None:
     client = RedisClient(process.backends["redis"][0])
-    await client.ping()
+    await client.connect()
     ledger = Ledger.open(process.ledger_path, process.tasks)
     await process.wait_for_start()
     keys = await client.keys(process.key_prefix)

@@ -20,9 +20,9 @@ class RedisStore:
 
     @classmethod
     async def open(cls, url: str, prefix: str, ttl_ms: float) -> RedisStore:
-        """Connect to the server at `url`. Raise `EnvironmentFailed` if it is unreachable."""
+        """Wait for the server at `url`."""
         client = RedisClient(url)
-        await client.ping()
+        await client.connect()
         return cls(client, prefix, ttl_ms)
 
     async def find(self, key: str) -> StoredResult | None:

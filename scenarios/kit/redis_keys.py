@@ -19,9 +19,9 @@ class OwnedRedisKeys:
 
     @classmethod
     async def open(cls, url: str, prefix: str) -> Self:
-        """Connect to the server at `url`. Raise `EnvironmentFailed` if it is unreachable."""
+        """Wait for the server at `url`."""
         port = RedisClient(url)
-        await port.ping()
+        await port.connect()
         return cls(port, prefix)
 
     async def close(self) -> None:

@@ -12,9 +12,8 @@ from collections.abc import Awaitable, Callable
 
 from redis.exceptions import ConnectionError as Disconnected
 
+from scenarios.backends.redis.client import RETRY_S
 from scenarios.kit.redis_keys import EXTEND, RELEASE, OwnedRedisKeys
-
-_RETRY_S = 0.05
 
 # KEYS: lock, token counter. ARGV: owner, TTL in milliseconds. Returns the new fencing token, or 0 if the lock is held.
 ACQUIRE = """
@@ -55,4 +54,4 @@ async def _retry_until_connected[T](command: Callable[[], Awaitable[T]]) -> T:
         try:
             return await command()
         except Disconnected, OSError:
-            await asyncio.sleep(_RETRY_S)
+            await asyncio.sleep(RETRY_S)

@@ -6,23 +6,27 @@ Commands have no socket timeout, so that the connections of a paused client proc
 Callers apply their own timeouts.
 """
 
+import asyncio
 import secrets
 from typing import Any, cast
 
 from redis.asyncio import Redis
-from redis.exceptions import RedisError, ResponseError
+from redis.exceptions import AuthenticationError, RedisError, ResponseError
+from redis.exceptions import ConnectionError as Disconnected
+from redis.exceptions import TimeoutError as ConnectTimedOut
 
 from cluster.core.errors import EnvironmentFailed
 
 CONNECT_TIMEOUT_S = 5.0
 CONNECTIONS_MAX = 64
+RETRY_S = 0.05  # far below the shortest TTL of an incident's locks
 # The prefix of every key that faultline writes. The Redis user needs access to no other keys.
 KEY_PREFIX = "faultline:"
 _WRITE_TEST_SCRIPT = "redis.call('set', KEYS[1], '', 'PX', 1000) return redis.call('del', KEYS[1])"
 
 
 class RedisClient:
-    """The subset of Redis commands that incidents use. Except in `ping`, redis-py's errors propagate unchanged."""
+    """The subset of Redis commands that incidents use. redis-py's errors propagate unchanged."""
 
     def __init__(self, url: str) -> None:
         self._redis = Redis.from_url(
@@ -34,12 +38,16 @@ class RedisClient:
             retry=None,
         )
 
-    async def ping(self) -> None:
-        """Check the connection. Raise `EnvironmentFailed` if the server is unreachable or rejects the command."""
-        try:
-            await cast(Any, self._redis.ping())
-        except (RedisError, OSError) as error:
-            raise EnvironmentFailed(f"cannot reach the Redis server: {error}") from error
+    async def connect(self) -> None:
+        """Wait until the server responds. A process can start while a fault has taken the server down."""
+        while True:
+            try:
+                await cast(Any, self._redis.ping())
+                return
+            except AuthenticationError:  # a subclass of `Disconnected`
+                raise
+            except Disconnected, ConnectTimedOut, OSError:
+                await asyncio.sleep(RETRY_S)
 
     async def script(self, text: str, keys: tuple[str, ...], *values: str | int) -> Any:
         """Run the Lua script `text` atomically (EVAL), with `keys` as KEYS and `values` as ARGV."""

@@ -3,11 +3,14 @@
 import asyncio
 import os
 import stat
+import subprocess
+from contextlib import closing
 from pathlib import Path
 
 import pytest
+from redis.exceptions import AuthenticationError
 
-from cluster.core.errors import EnvironmentFailed
+from cluster.processes import ports
 from scenarios.backends.redis import embedded
 from scenarios.backends.redis.client import RedisClient
 from scenarios.kit.redis_lock import RedisLock
@@ -48,6 +51,27 @@ async def test_password_is_required_and_not_on_the_command_line(server: embedded
     async with asyncio.timeout(20):
         await embedded.wait_for_server(server)
     stranger = RedisClient(f"redis://127.0.0.1:{server.port}/0")
-    with pytest.raises(EnvironmentFailed, match="Redis server"):
-        await stranger.ping()
+    with pytest.raises(AuthenticationError):
+        await stranger.connect()
     await stranger.close()
+
+
+async def test_lock_opened_during_a_crash_waits_for_the_restart(tmp_path: Path) -> None:
+    was_reset = asyncio.Event()
+
+    def reset(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.transport.abort()
+        was_reset.set()
+
+    with closing(ports.allocate(1)) as allocated:
+        server = embedded.configure_server(tmp_path, allocated.ports[0])
+        async with await asyncio.start_server(reset, "127.0.0.1", server.port):
+            opening = asyncio.create_task(RedisLock.open(server.url, "run:"))
+            await was_reset.wait()
+        with subprocess.Popen(server.argv, stdout=subprocess.DEVNULL) as restarted:
+            try:
+                lock = await opening
+                assert await lock.acquire("order-1", "w1", LONG_MS) == 1
+                await lock.close()
+            finally:
+                restarted.kill()

@@ -94,7 +94,7 @@ async def _merge_in_redis(process: Process, shard_names: list[str], sketches: li
     Redis rejects a sketch.
     """
     redis = RedisClient(process.backends["redis"][0])
-    await redis.ping()
+    await redis.connect()
     # Every key is deleted by the merge or expires after ten minutes, because the server may be the user's own.
     keys = [redis_key(process, shard) for shard in shard_names]
     for key, sketch in zip(keys, sketches, strict=False):

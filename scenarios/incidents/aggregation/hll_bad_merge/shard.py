@@ -79,7 +79,7 @@ async def main(process: Process) -> None:
 async def _connect_redis_counter(process: Process) -> Callable[[list[str]], Awaitable[Any]]:
     """Connect to Redis and return a function that adds users to this shard's sketch there."""
     redis = RedisClient(process.backends["redis"][0])
-    await redis.ping()
+    await redis.connect()
     return lambda users: redis.script(PFADD_SCRIPT, (redis_key(process, process.name),), *users)
 
 

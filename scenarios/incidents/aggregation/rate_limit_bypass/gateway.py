@@ -47,7 +47,7 @@ TRACE_EVERY_REQUESTS = 100  # admitted requests of one user between trace events
 async def main(process: Process) -> None:
     args = process.args
     redis = RedisClient(process.backends["redis"][0])
-    await redis.ping()
+    await redis.connect()
     counters = SharedCounters(redis, process.key_prefix, args["patience_ms"])
     limit = Limit(REQUESTS_PER_WINDOW_MAX, args["period_ms"])
     synced = SyncedLimiter(counters, limit)

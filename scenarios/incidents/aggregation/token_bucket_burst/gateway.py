@@ -57,5 +57,5 @@ async def _open_buckets(process: Process, bucket_config: Callable[[], BucketConf
     if process.setting("store") == "local":
         return TokenBuckets(bucket_config)
     redis = RedisClient(process.backends["redis"][0])
-    await redis.ping()
+    await redis.connect()
     return RedisBuckets(redis, process.key_prefix, bucket_config, lambda: process.setting("clock_source") == "redis")

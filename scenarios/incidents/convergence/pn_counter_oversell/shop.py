@@ -95,7 +95,7 @@ async def _open_central_inventory(process: Process) -> CentralInventory | None:
         return RaftInventory(await open_kv(process, RAFT_BACKEND, timeout_ms=timeout_ms), process.key_prefix)
     if process.setting("inventory") == "redis":
         redis = RedisClient(process.backends[REDIS_BACKEND][0])
-        await redis.ping()
+        await redis.connect()
         return RedisInventory(redis, process.key_prefix, timeout_ms)
     return None
 

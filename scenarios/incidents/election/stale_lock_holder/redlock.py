@@ -12,11 +12,11 @@ Source: "Distributed Locks with Redis", the algorithm for N servers.
 import asyncio
 import math
 from collections.abc import Awaitable, Callable, Iterable
+from itertools import islice
 
 from redis.exceptions import RedisError
 
-from cluster.core.errors import EnvironmentFailed
-from scenarios.backends.redis.client import CONNECT_TIMEOUT_S, RedisClient
+from scenarios.backends.redis.client import RedisClient
 from scenarios.kit.redis_lock import RedisLock
 from scenarios.record_writer import now_ns
 
@@ -37,19 +37,14 @@ class Redlock:
 
     @classmethod
     async def open(cls, urls: Iterable[str], prefix: str) -> Redlock:
-        """Connect to the servers. Raise `EnvironmentFailed` unless a majority responds."""
+        """Wait until a majority of the servers respond."""
         clients = [RedisClient(url) for url in urls]
         lock = cls(RedisLock(client, prefix) for client in clients)
-        results = await asyncio.gather(
-            *(asyncio.wait_for(client.ping(), CONNECT_TIMEOUT_S) for client in clients), return_exceptions=True
-        )
-        if results.count(None) < lock._majority:
-            await lock.close()
-            reason = next(str(result) for result in results if result is not None)
-            raise EnvironmentFailed(
-                f"Redlock needs a majority, but only {results.count(None)} "
-                f"of {len(clients)} Redis servers responded: {reason or 'timeout'}"
-            )
+        async with asyncio.TaskGroup() as tasks:
+            connections = asyncio.as_completed([tasks.create_task(client.connect()) for client in clients])
+            for connection in islice(connections, lock._majority):
+                await connection
+            tasks.cancel()
         return lock
 
     async def acquire(self, name: str, owner: str, ttl_ms: int) -> int | None:

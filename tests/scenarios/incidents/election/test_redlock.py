@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from cluster.core.errors import EnvironmentFailed
 from cluster.processes import ports
 from scenarios.backends.redis import embedded
 from scenarios.backends.redis.client import RedisClient
@@ -117,14 +116,13 @@ async def test_lock_works_with_a_minority_down(
     assert await early.holder("order-1") == "w1"
     assert await early.acquire("order-1", "w2", LONG_MS) is None
     assert await early.release("order-1", "w1")
-    if how is signal.SIGKILL:  # a new client would wait the full connect timeout for a paused server
-        late = await Redlock.open([server.url for server in servers], "run:")
-        assert await redlock_of(late._servers, down=1).acquire("order-1", "w2", LONG_MS) == NO_TOKEN
-        await late.close()
+    late = await Redlock.open([server.url for server in servers], "run:")
+    assert await redlock_of(late._servers, down=1).acquire("order-1", "w2", LONG_MS) == NO_TOKEN
+    await late.close()
 
 
 async def test_without_a_majority_there_is_no_lock(
-    locks: list[RedisLock], servers: list[embedded.Server], processes: list[subprocess.Popen[bytes]]
+    locks: list[RedisLock], processes: list[subprocess.Popen[bytes]]
 ) -> None:
     lock = redlock_of(locks, down=2)
     for process in processes[:2]:
@@ -132,5 +130,3 @@ async def test_without_a_majority_there_is_no_lock(
         process.wait()
     assert await lock.acquire("order-1", "w1", LONG_MS) is None
     assert await locks[2].holder("order-1") is None
-    with pytest.raises(EnvironmentFailed, match="1 of 3"):
-        await Redlock.open([server.url for server in servers], "run:")
