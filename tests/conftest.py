@@ -14,6 +14,8 @@ from xdist.scheduler import Scheduling
 
 # Test the sources, in child processes too, even if modules are compiled. FAULTLINE_NATIVE=1 tests the compiled modules.
 os.environ.setdefault("FAULTLINE_NATIVE", "0")
+# Without namespaces, Patroni and the PostgreSQL drill would not even load.
+os.environ.setdefault("FAULTLINE_TRUST_ACCOUNTS", "1")
 
 from tests import costs, programs, shards, tiers, workers
 

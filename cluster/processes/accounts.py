@@ -7,9 +7,6 @@ import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-lazy import getpass
-
-lazy import psutil
 
 from cluster.processes.cleaner import remove_on_exit
 from cluster.runtime.platform.processes import CHECKS_PIPE_OWNER, die_with_parent
@@ -49,9 +46,3 @@ def switch_user(name: str, data_dir: str) -> None:
         os.environ["TMPDIR"] = data_dir
     if not os.access(os.getcwd(), os.X_OK):
         os.chdir(data_dir)
-
-
-def has_other_logins() -> bool:
-    """Return whether a user is logged in who could not control this process anyway."""
-    names = {login.name for login in psutil.users()} - {"root", os.environ.get("SUDO_USER")}
-    return any(name != getpass.getuser() for name in names)

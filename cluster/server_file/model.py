@@ -323,6 +323,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
         fallback_reason: Why the private networks and volumes that the file asks for were turned off, or "".
         keeps_request_values: Whether the requests of an application are stored with their values, or only as shapes.
         shielded_nodes: The servers that get a network of their own only to keep other users away from their ports.
+        socket_nodes: The servers that listen on a socket file for that purpose (see `postgres_sockets`).
     """
 
     path: str
@@ -340,6 +341,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     keeps_request_values: bool = True
     time_to_recover_us: Micros = 0
     shielded_nodes: tuple[NodeId, ...] = ()
+    socket_nodes: tuple[NodeId, ...] = ()
 
     @property
     def longest_within_us(self) -> Micros:

@@ -51,11 +51,12 @@ from cluster.processes.scheduling_delay import sleep_and_measure_delay
 from cluster.processes.zygote import fork_zygote
 from cluster.runtime.garbage_collection import imports_without_gc
 from cluster.runtime.standard_streams import install_lossy_stderr
+from cluster.server_file.host import switches_user  # a built-in lab starts faster without it
 from cluster.telemetry.event_types.servers import count_ports
 from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.specs import LabSpec, StartupFailed, StartupSucceeded
 from cluster.text.phrases import format_count
-lazy from cluster.server_file.host import switches_user  # a built-in lab starts faster without it
+lazy from cluster.server_file import postgres_sockets
 
 EXIT_CLEAN = 0
 EXIT_USAGE = 2
@@ -145,12 +146,16 @@ def _allocate_resources(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack)
         stack.callback(allocated.close)
         node_ports = allocated.ports
     server_ports: tuple[int, ...] = ()
-    if spec.user_nodes is not None and spec.user_nodes.servers is not None:
-        allocated = ports.allocate(count_ports(spec.user_nodes.servers))
+    socket_dirs = {}
+    if spec.user_nodes is not None and (file := spec.user_nodes.servers) is not None:
+        allocated = ports.allocate(count_ports(file))
         stack.callback(allocated.close)
         server_ports = allocated.ports
-        if any(switches_user(program) for program in spec.user_nodes.servers.programs):
+        if any(switches_user(program) for program in file.programs):
             nodes_dir = stack.enter_context(create_shared_dir())  # other users cannot enter the run directory
+        for server in file.servers:
+            if server.node in file.socket_nodes:
+                socket_dirs[server.node] = stack.enter_context(postgres_sockets.create_directory(server))
     return LabResources(
         run=run_dir.name,
         socket_path=run_dir.socket_path,
@@ -161,6 +166,7 @@ def _allocate_resources(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack)
         first_epoch=first_epoch,
         clock_path=clock_path,
         server_ports=server_ports,
+        socket_dirs=socket_dirs,
     )
 
 

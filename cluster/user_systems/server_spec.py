@@ -3,6 +3,7 @@
 The command line and the Python API both use this module.
 """
 
+import os
 import re
 import shutil
 from collections.abc import Callable, Mapping, Sequence
@@ -13,11 +14,11 @@ from msgspec.structs import replace
 from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.core.types import SECOND, Micros
-from cluster.processes.accounts import has_other_logins
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.processes.ports import PORTS_PER_LAB_MAX, is_free
 from cluster.processes.valkey import find_embedded_valkey
 from cluster.runtime.platform import namespaces, sync_calls, volumes
+from cluster.server_file import postgres_sockets
 from cluster.server_file.config import NO_WORKLOAD as NO_WORKLOAD
 from cluster.server_file.config import check_addresses, check_workload
 from cluster.server_file.host import resolve_localhost
@@ -32,10 +33,11 @@ from cluster.user_systems.targets import Servers, kind_of
 from cluster.user_systems.workloads import WORKLOADS
 
 READY_TIMEOUT_US: Final[Micros] = 30 * SECOND
+TRUST_VARIABLE: Final = "FAULTLINE_TRUST_ACCOUNTS"
 
 _DEFAULT_OPTIONS = UserNodeOptions(command=())  # each server has its own command in the file
 _REDIS_PROGRAMS = ("redis-server", "valkey-server")
-_TRUST = re.compile(r"auth(=|: )trust")  # for initdb, or in the configuration of Patroni
+_TRUST = re.compile(r"(auth(-host)?[=: ]+|-A ?)trust")  # for initdb, or in the configuration of Patroni
 
 
 def build_server_spec(
@@ -188,22 +190,49 @@ def _explain_impossible_fault(kind: str, file: ServerFile) -> str:
 
 def _choose_networks(file: ServerFile) -> ServerFile:
     """Give every port of a private network a proxy, or turn off what needs namespaces if there are none."""
-    _reject_open_superuser(file)
+    if not file.has_private_networks and not file.allow_other_users:
+        presets = tuple(server.node for server in file.servers if _is_postgres_preset(server))
+        file = replace(file, shielded_nodes=presets)
     if file.needs_namespaces and (reason := namespaces.explain_unavailable()):
-        servers = tuple(replace(server, disk_bytes=0) for server in file.servers)
-        return replace(file, servers=servers, has_private_networks=False, fallback_reason=reason)
-    if file.has_private_networks:
-        return replace(file, servers=tuple(map(_proxy_every_port, file.servers)))
-    return _shield_presets(file)
+        return _do_without_namespaces(file, reason)
+    hidden = file.nodes if file.has_private_networks else file.shielded_nodes
+    servers = (_proxy_every_port(server) if server.node in hidden else server for server in file.servers)
+    return replace(file, servers=tuple(servers))
 
 
-def _shield_presets(file: ServerFile) -> ServerFile:
-    """Hide the PostgreSQL preset from other users. It needs no password, and its superuser can run any program."""
-    nodes = tuple(server.node for server in file.servers if _is_postgres_preset(server))
-    if not nodes or file.allow_other_users or namespaces.explain_unavailable():
-        return file
-    servers = (_proxy_every_port(server) if server.node in nodes else server for server in file.servers)
-    return replace(file, servers=tuple(servers), shielded_nodes=nodes)
+def _do_without_namespaces(file: ServerFile, reason: str) -> ServerFile:
+    socket_nodes = () if file.allow_other_users else _choose_socket_nodes(file, reason)
+    servers = []
+    for server in file.servers:
+        proxied = server.proxied
+        if server.node in socket_nodes and postgres_sockets.PORT_NAME not in proxied:
+            proxied += (postgres_sockets.PORT_NAME,)
+        servers.append(replace(server, proxied=proxied, disk_bytes=0))
+    file = replace(file, shielded_nodes=())  # the file did not ask for these networks, so their loss needs no note
+    return replace(
+        file,
+        servers=tuple(servers),
+        has_private_networks=False,
+        socket_nodes=socket_nodes,
+        fallback_reason=reason if file.needs_namespaces else "",
+    )
+
+
+def _choose_socket_nodes(file: ServerFile, reason: str) -> tuple[NodeId, ...]:
+    """Return each PostgreSQL that a socket file protects instead of a network. Refuse one that would stay open."""
+    nodes = []
+    for server in file.servers:
+        if server.node not in file.private_nodes:
+            continue
+        is_open = _trusts_everyone(server)
+        if (is_open or _is_postgres_preset(server)) and postgres_sockets.can_move(server):
+            nodes.append(server.node)
+        elif is_open and os.environ.get(TRUST_VARIABLE) != "1":
+            raise EnvironmentFailed(
+                f"{file.path}: any account on this machine could run programs as you through {server.name}, which has "
+                f"no password and no private network, because {reason}; if you trust them all, set {TRUST_VARIABLE}=1"
+            )
+    return tuple(nodes)
 
 
 def _proxy_every_port(server: Server) -> Server:
@@ -217,22 +246,10 @@ def _is_postgres_preset(server: Server) -> bool:
     return server.url == preset.url or server.init == preset.table.init
 
 
-def _reject_open_superuser(file: ServerFile) -> None:
-    """On a shared machine, do not start a PostgreSQL whose only protection would have been a private network."""
-    if file.allow_other_users:
-        return
-    for server in file.servers:
-        setup = "\n".join((*server.init, *server.command, *server.files.values()))
-        relies_on_network = file.has_private_networks or _is_postgres_preset(server)
-        if not (relies_on_network and _TRUST.search(setup)):
-            continue
-        reason = namespaces.explain_unavailable()
-        if reason and has_other_logins():
-            raise EnvironmentFailed(
-                f"{file.path}: another user is logged in, and could run programs as you through {server.name}, which "
-                f"has no password and no private network, because {reason}; if you trust that user, set "
-                "allow_other_users = true in the file (`faultline examples` copies the shipped ones)"
-            )
+def _trusts_everyone(server: Server) -> bool:
+    """Return whether this is a PostgreSQL whose superuser, who can run any program, needs no password."""
+    setup = " ".join((*server.init, *server.command, *server.files.values()))
+    return bool(_TRUST.search(setup))
 
 
 def _check_volume_sizes(file: ServerFile) -> None:

@@ -14,6 +14,7 @@ import psycopg
 import pytest
 
 from cluster.examples.postgres_adapter import Adapter
+from cluster.runtime.platform import namespaces
 from cluster.telemetry.event_types.traffic import PHASE_RUNNING, PHASE_STARTING
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.queries.roster import find_running_leader
@@ -59,20 +60,25 @@ command = ["sh", "-c", "while :; do psql -h 127.0.0.1 -p {db.client} -U postgres
 
 
 @needs("postgres", "setpriv")
-@needs_namespaces
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can switch users")
+@pytest.mark.parametrize("shield", [pytest.param("network", marks=needs_namespaces), "socket file"])
 @pytest.mark.parametrize("example", slow_except(["", "postgres.toml"], [""]))
-async def test_another_user_cannot_log_in_to_a_shipped_postgres(labs, example):
+async def test_another_user_cannot_log_in_to_a_shipped_postgres(labs, example, shield, monkeypatch):
+    if shield == "socket file":
+        monkeypatch.setattr(namespaces, "explain_unavailable", lambda: "there are none")
     lab = await (start(labs, EXAMPLES / example) if example else start_text(labs, PRESET))
     port = lab.view.servers[0].ports[0]
 
-    async def log_in(user, number):
-        psql = ["psql", "-h", "127.0.0.1", "-p", str(number), "-U", "postgres", "-c", "SELECT 1"]
-        done = await asyncio.to_thread(subprocess.run, ["setpriv", f"--reuid={user}", *psql], capture_output=True)
-        return done.returncode == 0
+    async def log_in(user, host, number):
+        psql = ["psql", "-h", host, "-p", str(number), "-U", "postgres", "-Atc", "SHOW unix_socket_directories"]
+        command = ["setpriv", f"--reuid={user}", *psql]
+        return await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True)
 
-    for number in (port.port, port.proxy_port):
-        assert (await log_in(0, number), await log_in(12_345, number)) == (True, False)
+    directory = (await log_in(0, "127.0.0.1", port.port)).stdout.strip()
+    assert bool(directory) == (shield == "socket file")
+    addresses = [("127.0.0.1", port.port), ("127.0.0.1", port.proxy_port)]
+    for address in [*addresses, (directory, port.port)] if directory else addresses:
+        assert [(await log_in(user, *address)).returncode for user in (0, 12_345)] == [0, 2]
     if not example:  # the application uses the server's own port, and still meets its faults
         await lab.order("partition app | db")
         await lab.until(lambda view: view.traffic.counts.drops_by_fault)

@@ -47,6 +47,7 @@ class LabResources(msgspec.Struct, frozen=True):
         first_epoch: The initial epoch. It is higher than every epoch of an earlier lab on the same data directory.
         clock_path: The file that shares the lab's clock with other processes. Empty if only this process needs it.
         server_ports: The free ports for real servers, such as etcd, and their proxies.
+        socket_dirs: The directory of each server that listens on a socket file instead of its port.
     """
 
     run: str
@@ -58,6 +59,7 @@ class LabResources(msgspec.Struct, frozen=True):
     first_epoch: int
     clock_path: str = ""
     server_ports: tuple[int, ...] = ()
+    socket_dirs: dict[NodeId, str] = {}
 
 
 class ProcessLauncher:

@@ -2,7 +2,7 @@
 
 import os
 import signal
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from cluster.core.types import NodeId
 from cluster.lab.supervisor.fleet import Launch
 from cluster.lab.supervisor.launcher import ProcessLauncher
+from cluster.server_file import postgres_sockets
 from cluster.telemetry.control import SetRelease
 from cluster.user_systems.programs.target import describe_target, find_volumes
 from cluster.user_systems.protocol.control import LaunchSpec, RouterSpec
@@ -108,11 +109,16 @@ class UserNodeLauncher(ProcessLauncher):
             checks=self.target.checks,
             secrets=tuple(map(os.fsencode, self.target.secrets)),
             volumes_dir=str(self._volumes_dir),
-            proxies=tuple(
-                (server.node, port.name, port.proxy_port, port.port, port.host, server.is_attached)
-                for server in self.target.server_infos
-                for port in server.ports
-                if port.proxy_port
-            ),
+            proxies=tuple(self._list_routes()),
         )
         return Launch(self.target.router_entry_point, msgspec.msgpack.encode(spec), self.log_path(ROUTER))
+
+    def _list_routes(self) -> Iterator[tuple[NodeId, str, int, int, str, bool, str]]:
+        for server in self.target.server_infos:
+            directory = self._resources.socket_dirs.get(server.node)
+            for port in server.ports:
+                path = ""
+                if directory and port.name == postgres_sockets.PORT_NAME:
+                    path = postgres_sockets.find_socket(directory, port.port)
+                if port.proxy_port:
+                    yield server.node, port.name, port.proxy_port, port.port, port.host, server.is_attached, path

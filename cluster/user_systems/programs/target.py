@@ -13,6 +13,7 @@ from typing import NamedTuple
 from cluster.core.types import NodeId
 from cluster.lab.supervisor.launcher import LabResources
 from cluster.runtime.platform import sync_calls
+from cluster.server_file import postgres_sockets
 from cluster.server_file.host import switches_user, with_search_path
 from cluster.server_file.model import Allocation, Check, Server, ServerFile
 from cluster.server_file.passwords import mask_passwords
@@ -121,10 +122,13 @@ def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
         setup = ServerSetup(
             server.env, server.files, _encode(server.init), user, file.needs_namespaces, intercepts_syncs, server.cwd
         )
+        command = server.command
+        if directory := resources.socket_dirs.get(node):
+            command += postgres_sockets.build_arguments(directory)
         programs[node] = Program(
             node,
             server.name,
-            _encode(server.command),
+            _encode(command),
             setup,
             server.depends_on,
             is_setup_step=server.is_setup,

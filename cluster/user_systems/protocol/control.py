@@ -51,7 +51,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
     checks: tuple[Check, ...] = ()
     secrets: tuple[bytes, ...] = ()
     volumes_dir: str = ""
-    proxies: tuple[tuple[NodeId, str, int, int, str, bool], ...] = ()
+    proxies: tuple[tuple[NodeId, str, int, int, str, bool, str], ...] = ()
 
 
 class ServerSetup(msgspec.Struct, frozen=True):

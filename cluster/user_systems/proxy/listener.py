@@ -20,6 +20,8 @@ from cluster.user_systems.proxy.front_end import HOST, FrontEnd, Refusal, create
 from cluster.user_systems.proxy.routes import Entrance
 from cluster.user_systems.proxy.server_connection import ServerConnection
 
+NOT_LISTENING: Final = (ConnectionRefusedError, FileNotFoundError)
+
 _STARTING_POLL_S: Final = 0.01
 _POLL_S: Final = 0.1
 _POLL_BACKOFF: Final = 1.005  # a port that is used only for UDP never starts to listen
@@ -128,14 +130,18 @@ class Listener:
 
     def _find_target(self) -> bool:
         """Return whether the kernel lists the server's listening socket. Unlike a probe, the server cannot see this."""
-        return self.route.target_host == HOST and bool(
-            self._target_network.has_tcp_socket(self.route.target, (HOST, 0))
-        )
+        if self.route.target_host != HOST or self.route.socket_path:
+            return False
+        return bool(self._target_network.has_tcp_socket(self.route.target, (HOST, 0)))
 
     def _probe_target(self) -> bool:
         """Connect to the server, and return False if it refuses. Any other failure is left for callers to see."""
         try:
-            if self._target_network.owner:
+            if self.route.socket_path:
+                with socket.socket(socket.AF_UNIX) as probe:
+                    probe.settimeout(_PROBE_TIMEOUT_S)
+                    probe.connect(self.route.socket_path)
+            elif self._target_network.owner:
                 with self._target_network.create_tcp_socket() as probe:
                     probe.settimeout(_PROBE_TIMEOUT_S)
                     probe.connect(self.route.target)
@@ -143,5 +149,5 @@ class Listener:
                 OWN_DIALS.begin(self.route.target_port)
                 socket.create_connection(self.route.target, _PROBE_TIMEOUT_S).close()
         except OSError as error:
-            return not isinstance(error, ConnectionRefusedError)
+            return not isinstance(error, NOT_LISTENING)
         return True

@@ -55,9 +55,10 @@ def find_owner(
     processes that have switched to another user. `server_users` has the user IDs that count as our own, because
     faultline runs servers and their actions under them.
     """
+    own_users = {os.geteuid(), *server_users}
     if supports_socket_lookup():
-        return _find_owner_by_inode(source, destination, node_by_pgid, {os.geteuid(), *server_users})
-    return _find_owner_by_port(source[1], destination[1], node_by_pgid)
+        return _find_owner_by_inode(source, destination, node_by_pgid, own_users)
+    return _find_owner_by_port(source[1], destination[1], node_by_pgid, own_users)
 
 
 def find_udp_owner(port: int, node_by_pgid: Mapping[int, NodeId]) -> NodeId | NonNodeOwner:
@@ -67,7 +68,7 @@ def find_udp_owner(port: int, node_by_pgid: Mapping[int, NodeId]) -> NodeId | No
     for pid, node in _list_node_processes(node_by_pgid):
         if has_connection(pid, port, kind="udp"):
             return node
-    if _find_own_process(port, kind="udp"):
+    if _find_own_process({os.geteuid()}, port, kind="udp"):
         return NonNodeOwner.CLIENT
     return NonNodeOwner.CLOSED_BY_UNKNOWN_USER if _is_udp_port_free(port) else NonNodeOwner.OTHER_USER
 
@@ -116,18 +117,20 @@ def _find_owner_by_inode(
 
 
 def _find_owner_by_port(
-    source_port: int, destination_port: int, node_by_pgid: Mapping[int, NodeId]
+    source_port: int, destination_port: int, node_by_pgid: Mapping[int, NodeId], own_users: Container[int]
 ) -> NodeId | NonNodeOwner:
     for pid, node in _list_node_processes(node_by_pgid):
         if has_connection(pid, source_port, destination_port):
             return node
-    return NonNodeOwner.CLIENT if _find_own_process(source_port, destination_port) else NonNodeOwner.UNKNOWN
+    return NonNodeOwner.CLIENT if _find_own_process(own_users, source_port, destination_port) else NonNodeOwner.UNKNOWN
 
 
-def _find_own_process(source_port: int, destination_port: int | None = None, *, kind: _Protocol = "tcp") -> bool:
+def _find_own_process(
+    own_users: Container[int], source_port: int, destination_port: int | None = None, *, kind: _Protocol = "tcp"
+) -> bool:
     # Listing the sockets of the whole system needs root on macOS. A client is most likely a recent process.
     return any(
-        _read_user(pid) == os.geteuid() and has_connection(pid, source_port, destination_port, kind=kind)
+        _read_user(pid) in own_users and has_connection(pid, source_port, destination_port, kind=kind)
         for pid in reversed(psutil.pids())
     )
 

@@ -2,7 +2,8 @@
 
 By default, everything is on the host's network, and a route has one *entrance*: its proxy port. If the servers have
 private networks, a route has two entrances in every network: the proxy port, and the number of the server's own port.
-The network of an entrance then identifies the caller.
+The network of an entrance then identifies the caller. The proxy also serves the own port of a server that listens only
+on a socket file.
 """
 
 import socket
@@ -20,6 +21,7 @@ class Route(NamedTuple):
 
     Attributes:
         is_attached: The server was already running, so the proxy is never given its process group.
+        socket_path: The file on which the server listens instead of `target_port`, or "".
     """
 
     server: NodeId
@@ -28,6 +30,7 @@ class Route(NamedTuple):
     target_port: int
     target_host: str = HOST
     is_attached: bool = False
+    socket_path: str = ""
 
     @property
     def endpoint(self) -> str:
@@ -85,12 +88,17 @@ class Entrance(NamedTuple):
         """Whether it stands for the server's own port on the host. No fault applies to a client there."""
         return not self.network.owner and self.port != self.route.port
 
+    @property
+    def is_shielded(self) -> bool:
+        """Whether other users have no way around the proxy."""
+        return bool(self.target_network.owner or self.route.socket_path)
+
 
 def list_entrances(route: Route, networks: Mapping[NodeId, Network]) -> list[Entrance]:
     """Return the route's entrances. `networks` has each network by its owner, including the host's."""
     target_network = networks.get(route.server, networks[""])
     entrances = [Entrance(route, network, route.port, target_network) for network in networks.values()]
     if route.target_host == HOST:
-        others = (network for network in networks.values() if network is not target_network)
+        others = (network for network in networks.values() if network is not target_network or route.socket_path)
         entrances += (Entrance(route, network, route.target_port, target_network) for network in others)
     return entrances

@@ -34,7 +34,7 @@ from cluster.runtime.platform.socket_owners import TcpAddress
 from cluster.user_systems.proxy.datagrams import DatagramProxy
 from cluster.user_systems.proxy.front_end import HOST, FrontEnd, Refusal
 from cluster.user_systems.proxy.links import Link, LinkCounters, LinkTable
-from cluster.user_systems.proxy.listener import Listener
+from cluster.user_systems.proxy.listener import NOT_LISTENING, Listener
 from cluster.user_systems.proxy.owners import NonNodeOwner, find_owner, find_udp_owner, is_identified
 from cluster.user_systems.proxy.request_tap import DecodedConnection, RequestTap
 from cluster.user_systems.proxy.routes import Entrance, Network, Route, list_entrances
@@ -100,8 +100,9 @@ class ServerProxy:
         """Forward the TCP and UDP traffic for a server's port. Raise `EnvironmentFailed` if binding fails."""
         entrances = list_entrances(route, self._networks)
         listener = self._listeners[route.endpoint] = Listener(entrances, self._front_end, self._admit)
-        for entrance in entrances:
-            self.datagrams.listen(entrance)
+        if not route.socket_path:
+            for entrance in entrances:
+                self.datagrams.listen(entrance)
         if route.is_attached:
             self._following[listener] = self._front_end.start(listener.follow_target())
 
@@ -249,7 +250,7 @@ class ServerProxy:
         owner = await self._find_owner(source, entrance)
         if not is_identified(owner) and _has_ended_without_data(accepted):  # a check that the port is open
             return None
-        if refusal := self._find_refusal(owner, entrance.route, is_shielded=bool(entrance.target_network.owner)):
+        if refusal := self._find_refusal(owner, entrance.route, is_shielded=entrance.is_shielded):
             return refusal
         # Probes and the workload use the direct entrances. A server must not escape its faults through one.
         is_spared = entrance.is_direct and isinstance(owner, NonNodeOwner)
@@ -345,12 +346,13 @@ class ServerProxy:
 
         def handle_failure(error: OSError) -> None:
             self.refusals[Refusal.TARGET_DOWN] += 1
-            if isinstance(error, ConnectionRefusedError):
+            if isinstance(error, NOT_LISTENING):
                 self._listeners[route.endpoint].set_target_up(False)
             connection.fail_dial()
 
         create_socket = network.create_tcp_socket if network.owner else None
-        return self._front_end.dial(connection.target_end, route.target, handle_failure, create_socket)
+        target = route.socket_path or route.target
+        return self._front_end.dial(connection.target_end, target, handle_failure, create_socket)
 
 
 def _has_closed(connection: ServerConnection) -> bool:

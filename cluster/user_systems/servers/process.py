@@ -133,7 +133,7 @@ class ServerRouter:
         router.stderr_log.on_line = self._read_log_line
         router.stderr_log.take_state_line = self._take_state_line
         self._adapter_nodes = {control.adapter_process_name(node): node for node in spec.nodes}
-        routes = [Route(*route) for route in spec.proxies]
+        self._routes = routes = [Route(*route) for route in spec.proxies]
         self._bypasses = BypassDetector(
             spec.names,
             router.pids,
@@ -166,7 +166,7 @@ class ServerRouter:
 
     def _explain_network(self, excluded: Container[NodeId] = ()) -> str:
         """Return a suffix that names a server's undeclared ports, which may be why the cluster has not formed."""
-        declared = {port for _, _, *ports, _, _ in self._spec.proxies for port in ports}
+        declared = {port for route in self._routes for port in (route.port, route.target_port)}
         for node in _list_private_nodes(self._spec):
             pid = None if node in excluded else self._router.pids.get(node)
             if pid and (ports := list_listening_ports(pid) - declared):
@@ -180,7 +180,7 @@ class ServerRouter:
         """Return the TCP ports on which a server listens, unless its ready probe may reach one through a proxy."""
         pid = self._router.pids.get(node)
         ports = {port for _, port in list_listeners(pid)} if pid else set()
-        return set() if any(Route(*route).target_port in ports for route in self._spec.proxies) else ports
+        return set() if any(route.target_port in ports for route in self._routes) else ports
 
     def _check_undeclared_ports(self) -> None:
         """Warn about a server that has undeclared ports, and that has exchanged nothing with any other server."""
@@ -260,10 +260,20 @@ class ServerRouter:
         self._proxy.set_faults(links)
         self._bypasses.set_plan(plan)
         self._short_connections.set_plan(plan)
-        if any(link.blackhole for link in links) and not supports_packet_drops():
-            self._outbox.report_problem("", "blackhole", _NO_BLACKHOLE, control.ProblemKind.WARNING)
+        self._warn_about_blackholes(links)
         for node in self._spec.nodes:
             self._outbox.emit(FaultPlanApplied(node, self._clock.machine_us, plan.version))
+
+    def _warn_about_blackholes(self, links: tuple[LinkFault, ...]) -> None:
+        ends = {end for link in links if link.blackhole for end in (link.source, link.target)}
+        if ends and not supports_packet_drops():
+            self._outbox.report_problem("", "blackhole", _NO_BLACKHOLE, control.ProblemKind.WARNING)
+            return
+        for route in self._routes:
+            if route.socket_path and ends & {route.server, route.endpoint}:
+                name = self._spec.names[route.server]
+                text = f"without a private network, {name} listens on a socket file, so its TCP keepalive will not fire"
+                self._outbox.report_problem(route.server, "blackhole", text, control.ProblemKind.WARNING)
 
     def _run_command(self, request_id: int, command: model.Command) -> None:
         if isinstance(command, model.Put | model.Get):

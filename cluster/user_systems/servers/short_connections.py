@@ -34,7 +34,7 @@ class _GivenPort(NamedTuple):
 
 
 def _list_given_ports(servers: Sequence[Server], routes: Collection[Route]) -> Iterator[_GivenPort]:
-    proxy_ports = {route.port for route in routes}
+    proxy_ports = {route.port for route in routes} | {route.target_port for route in routes if route.socket_path}
     for caller in servers:
         text = "\n".join((*caller.command, *caller.env.values(), *caller.files.values()))
         numbers = set(re.findall(r"\b[0-9]{4,5}\b", text))

@@ -61,7 +61,7 @@ class ServerWorkload:
         else:
             self._workload = WORKLOADS[options.workload](options, spec.nodes, create_rng("workload"))
         self.gateway = Gateway(spec.servers, self._workload, clock, outbox, tasks, on_response)
-        for node, _, proxy_port, port, host, _ in spec.proxies:
+        for node, _, proxy_port, port, host, *_ in spec.proxies:
             self.gateway.nodes_by_address.update({(LOOPBACK, proxy_port): node, (host, port): node})
         self._clients = self.gateway.clients
         self._clients.route = self._route

@@ -3,9 +3,7 @@
 import socket
 import sys
 from pathlib import Path
-from types import SimpleNamespace
 
-import psutil
 import pytest
 
 from cluster.commands.grammar import parse
@@ -212,24 +210,47 @@ def test_other_users_are_allowed_only_on_request(build):
     assert [spec.user_nodes.servers.allow_other_users for spec in specs] == [False, True, True]
 
 
-PRESET_CHANGES = {"preset": "", "no-proxy": "proxied = []", "more-ports": 'ports = ["client", "metrics"]'}
+PRESET_CHANGES = {
+    "preset": "",
+    "no-proxy": "proxied = []",
+    "more-ports": 'ports = ["client", "metrics"]',
+    "default-auth": 'init = ["initdb", "{data}/pg"]',
+    "wrapper": 'command = ["sh", "-c", "exec postgres -D {data}/pg -p {client}"]',
+}
 
 
-@pytest.mark.parametrize("name", [*PRESET_CHANGES, "postgres", "postgres-drill", "patroni", "patroni-drill"])
-def test_postgres_without_a_private_network_is_refused_on_a_shared_machine(build, monkeypatch, name):
-    if name in PRESET_CHANGES:
-        text = f'[server.db]\npreset = "postgres"\n{PRESET_CHANGES[name]}'
-    else:
-        text = (Path(server_spec.__file__).parents[1] / f"examples/{name}.toml").read_text()
-    logins = [SimpleNamespace(name="root"), SimpleNamespace(name="ann")]
-    monkeypatch.setenv("LOGNAME", "ann")
-    monkeypatch.setattr(psutil, "users", lambda: logins)
-    monkeypatch.setattr(namespaces, "explain_unavailable", lambda: "namespaces exist only on Linux")
+@pytest.fixture
+def build_postgres(build, monkeypatch):
+    """Return the servers of an example or a changed preset, on a machine that lacks namespaces for `reason`."""
+    monkeypatch.delenv(server_spec.TRUST_VARIABLE)
     monkeypatch.setattr(server_spec, "require_programs", lambda _file: None)
-    assert build(text).user_nodes.servers.private_nodes == ()
-    logins.append(SimpleNamespace(name="bob"))
-    with pytest.raises(EnvironmentFailed, match="another user is logged in, and could run programs as you through"):
-        build(text)
-    assert build(text, allow_other_users=True).user_nodes.servers.allow_other_users
-    monkeypatch.setattr(namespaces, "explain_unavailable", lambda: "")
-    assert build(text).user_nodes.servers.private_nodes
+
+    def build_named(name, reason="namespaces exist only on Linux", **options):
+        monkeypatch.setattr(namespaces, "explain_unavailable", lambda: reason)
+        if name in PRESET_CHANGES:
+            text = f'[server.db]\npreset = "postgres"\n{PRESET_CHANGES[name]}'
+        else:
+            text = (Path(server_spec.__file__).parents[1] / f"examples/{name}.toml").read_text()
+        return build(text, **options).user_nodes.servers
+
+    return build_named
+
+
+@pytest.mark.parametrize("name", ["preset", "no-proxy", "more-ports", "default-auth", "postgres"])
+def test_postgres_without_a_private_network_moves_to_a_socket_file(build_postgres, name):
+    file = build_postgres(name)
+    assert (file.private_nodes, file.socket_nodes, file.servers[0].proxied) == ((), ("n1",), ("client",))
+    assert build_postgres(name, allow_other_users=True).socket_nodes == ()
+    file = build_postgres(name, reason="")
+    assert (file.private_nodes, file.socket_nodes) == (("n1",), ())
+
+
+@pytest.mark.parametrize("name", ["wrapper", "postgres-drill", "patroni", "patroni-drill"])
+def test_postgres_that_cannot_be_protected_needs_consent(build_postgres, monkeypatch, name):
+    with pytest.raises(EnvironmentFailed, match=r"could run programs as you .* set FAULTLINE_TRUST_ACCOUNTS=1"):
+        build_postgres(name)
+    assert build_postgres(name, reason="").private_nodes
+    assert build_postgres(name, allow_other_users=True).socket_nodes == ()
+    monkeypatch.setenv(server_spec.TRUST_VARIABLE, "1")
+    file = build_postgres(name)
+    assert (file.socket_nodes, file.allow_other_users) == ((), False)
