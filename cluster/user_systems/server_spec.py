@@ -229,8 +229,8 @@ def _choose_socket_nodes(file: ServerFile, reason: str) -> tuple[NodeId, ...]:
             nodes.append(server.node)
         elif is_open and os.environ.get(TRUST_VARIABLE) != "1":
             raise EnvironmentFailed(
-                f"{file.path}: any account on this machine could run programs as you through {server.name}, which has "
-                f"no password and no private network, because {reason}; if you trust them all, set {TRUST_VARIABLE}=1"
+                "any account on this machine could run programs as you through PostgreSQL, which has no password "
+                f"and no private network, because {reason}; if you trust them all, set {TRUST_VARIABLE}=1"
             )
     return tuple(nodes)
 

@@ -322,7 +322,8 @@ def _check_server_drills() -> Finding:
     detail = f"--servers {runnable}" if runnable else "no drill with --servers can run"
     if unavailable:
         detail += f", without {len(unavailable)} of their causes, which need network faults, disk faults or TLS"
-    return Finding("drills", "note" if obstacles or unavailable else "ok", detail, ". ".join(obstacles.values()))
+    remedy = ". ".join(dict.fromkeys(obstacles.values()))
+    return Finding("drills", "note" if obstacles or unavailable else "ok", detail, remedy)
 
 
 def _check_packages(label: str, names: tuple[str, ...], purpose: str) -> Finding:
