@@ -373,7 +373,7 @@ class _Expander:
         if name == "data" and isinstance(server, Check):
             return f"{unknown}; a check has no directory, so name a server's, as in {{{self._file.names[-1]}.data}}"
         if rest == "url" and group in self._file.names:
-            return f"{unknown}; only a server with a `preset` has one, so write the URL with {{{group}.PORT.proxy}}"
+            return f"{unknown}; only a `preset` with a `proxied` port has one, so use {{{group}.PORT.proxy}}"
         if name == "password":
             return f"{unknown}; set the `password` key"
         if port in values and ("." in port or port in server.ports):

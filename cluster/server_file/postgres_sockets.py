@@ -5,6 +5,7 @@ server's own TCP port too, so its clients need no change.
 """
 
 import os
+import re
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -16,15 +17,18 @@ from cluster.server_file.host import switches_user
 from cluster.server_file.model import Server
 
 PORT_NAME: Final = "client"
+CONDITIONS: Final = "run `postgres -p {client}` directly, without TLS or its own pg_hba.conf"
+
+_NEEDS_TCP: Final = re.compile(r"pg_hba|hba_file|\bssl ?= ?(?!off)")  # a socket file has neither TLS nor `host` rules
 _PARENT: Final = Path("/tmp")  # TMPDIR may be too long for a socket's path, or closed to the server's account
 
 
 def can_move(server: Server) -> bool:
     """Return whether `build_arguments` closes the server's TCP port, and leaves its clients their access."""
     texts = (*server.init, *server.command, *server.files.keys(), *server.files.values())
-    has_own_rules = any("hba" in text for text in texts)  # a `host` rule does not apply to a socket file
+    needs_tcp = any(map(_NEEDS_TCP.search, texts))
     has_known_port = any(f"{{{PORT_NAME}}}" in word for word in server.command)
-    return os.path.basename(server.command[0]) == "postgres" and has_known_port and not has_own_rules
+    return os.path.basename(server.command[0]) == "postgres" and has_known_port and not needs_tcp
 
 
 @contextmanager

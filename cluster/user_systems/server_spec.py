@@ -228,9 +228,12 @@ def _choose_socket_nodes(file: ServerFile, reason: str) -> tuple[NodeId, ...]:
         if (is_open or _is_postgres_preset(server)) and postgres_sockets.can_move(server):
             nodes.append(server.node)
         elif is_open and os.environ.get(TRUST_VARIABLE) != "1":
+            advice = f"if you trust them all, set {TRUST_VARIABLE}=1"
+            if _is_postgres_preset(server):
+                advice = f"let [{server.table}] {postgres_sockets.CONDITIONS}, or {advice}"
             raise EnvironmentFailed(
-                "any account on this machine could run programs as you through PostgreSQL, which has no password "
-                f"and no private network, because {reason}; if you trust them all, set {TRUST_VARIABLE}=1"
+                "any account on this machine could run programs through PostgreSQL, which has no password "
+                f"and no private network, because {reason}; {advice}"
             )
     return tuple(nodes)
 

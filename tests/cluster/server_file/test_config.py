@@ -415,7 +415,7 @@ DRIVER = '[server.shop]\ncommand = ["shop"]\ndriver = true\n'
         (DB + "[check.a]", "check.a.command: a program is required"),
         (DB + '[check.a]\ncommand = ["a"]\nwithin = "soon"', "check.a.within: expected a duration"),
         (DB + '[check.a]\ncommand = ["cat", "{data}/a"]', "a check has no directory"),
-        (DB + '[check.a]\ncommand = ["psql", "{db.url}"]', "only a server with a `preset` has one"),
+        (DB + '[check.a]\ncommand = ["psql", "{db.url}"]', "only a `preset` with a `proxied` port has one"),
         ('server.db.preset = "postgresql"', "server.db.preset: unknown value"),
         (DB + '[server.b]\npreset = "redis"\nextends = "db"', "server.b.preset: does not apply with `extends`"),
     ],

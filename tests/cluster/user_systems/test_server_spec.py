@@ -215,6 +215,7 @@ PRESET_CHANGES = {
     "no-proxy": "proxied = []",
     "more-ports": 'ports = ["client", "metrics"]',
     "default-auth": 'init = ["initdb", "{data}/pg"]',
+    "tls": 'extra_args = ["-c", "ssl=on"]',
     "wrapper": 'command = ["sh", "-c", "exec postgres -D {data}/pg -p {client}"]',
 }
 
@@ -245,9 +246,9 @@ def test_postgres_without_a_private_network_moves_to_a_socket_file(build_postgre
     assert (file.private_nodes, file.socket_nodes) == (("n1",), ())
 
 
-@pytest.mark.parametrize("name", ["wrapper", "postgres-drill", "patroni", "patroni-drill"])
+@pytest.mark.parametrize("name", ["tls", "wrapper", "postgres-drill", "patroni", "patroni-drill"])
 def test_postgres_that_cannot_be_protected_needs_consent(build_postgres, monkeypatch, name):
-    with pytest.raises(EnvironmentFailed, match=r"could run programs as you .* set FAULTLINE_TRUST_ACCOUNTS=1"):
+    with pytest.raises(EnvironmentFailed, match=r"could run programs through .* set FAULTLINE_TRUST_ACCOUNTS=1"):
         build_postgres(name)
     assert build_postgres(name, reason="").private_nodes
     assert build_postgres(name, allow_other_users=True).socket_nodes == ()

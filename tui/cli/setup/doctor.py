@@ -322,6 +322,8 @@ def _check_server_drills() -> Finding:
     detail = f"--servers {runnable}" if runnable else "no drill with --servers can run"
     if unavailable:
         detail += f", without {len(unavailable)} of their causes, which need network faults, disk faults or TLS"
+    if runnable and obstacles:
+        detail += f"; {', '.join(obstacles)} cannot run"
     remedy = ". ".join(dict.fromkeys(obstacles.values()))
     return Finding("drills", "note" if obstacles or unavailable else "ok", detail, remedy)
 
