@@ -51,12 +51,12 @@ from cluster.processes.scheduling_delay import sleep_and_measure_delay
 from cluster.processes.zygote import fork_zygote
 from cluster.runtime.garbage_collection import imports_without_gc
 from cluster.runtime.standard_streams import install_lossy_stderr
-from cluster.server_file.host import switches_user  # a built-in lab starts faster without it
 from cluster.telemetry.event_types.servers import count_ports
 from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.specs import LabSpec, StartupFailed, StartupSucceeded
 from cluster.text.phrases import format_count
-lazy from cluster.server_file import postgres_sockets
+lazy from cluster.server_file.host import switches_user  # a built-in lab starts faster without it
+lazy from cluster.user_systems.programs import postgres_sockets
 
 EXIT_CLEAN = 0
 EXIT_USAGE = 2

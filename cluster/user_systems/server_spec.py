@@ -18,7 +18,6 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.processes.ports import PORTS_PER_LAB_MAX, is_free
 from cluster.processes.valkey import find_embedded_valkey
 from cluster.runtime.platform import namespaces, sync_calls, volumes
-from cluster.server_file import postgres_sockets
 from cluster.server_file.config import NO_WORKLOAD as NO_WORKLOAD
 from cluster.server_file.config import check_addresses, check_workload
 from cluster.server_file.host import resolve_localhost
@@ -29,6 +28,7 @@ from cluster.server_file.presets import PRESETS
 from cluster.telemetry.event_types.servers import count_ports
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from cluster.user_systems.nemesis import check_kinds, resolve_kinds
+from cluster.user_systems.programs import postgres_sockets
 from cluster.user_systems.targets import Servers, kind_of
 from cluster.user_systems.workloads import WORKLOADS
 
@@ -37,7 +37,8 @@ TRUST_VARIABLE: Final = "FAULTLINE_TRUST_ACCOUNTS"
 
 _DEFAULT_OPTIONS = UserNodeOptions(command=())  # each server has its own command in the file
 _REDIS_PROGRAMS = ("redis-server", "valkey-server")
-_TRUST = re.compile(r"(auth(-host)?[=: ]+|-A ?)trust")  # for initdb, or in the configuration of Patroni
+# For initdb, whose default it is, or in the configuration of Patroni.
+_TRUST = re.compile(r"(auth(-host)?[=: ]+|-A ?)trust|initdb(?!.*(auth|-A))", re.DOTALL)
 
 
 def build_server_spec(

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from cluster.core.types import NodeId
 from cluster.lab.supervisor.fleet import Launch
 from cluster.lab.supervisor.launcher import ProcessLauncher
-from cluster.server_file import postgres_sockets
 from cluster.telemetry.control import SetRelease
+from cluster.user_systems.programs import postgres_sockets
 from cluster.user_systems.programs.target import describe_target, find_volumes
 from cluster.user_systems.protocol.control import LaunchSpec, RouterSpec
 from cluster.user_systems.router.launcher import empty_directory

@@ -13,7 +13,6 @@ from typing import NamedTuple
 from cluster.core.types import NodeId
 from cluster.lab.supervisor.launcher import LabResources
 from cluster.runtime.platform import sync_calls
-from cluster.server_file import postgres_sockets
 from cluster.server_file.host import switches_user, with_search_path
 from cluster.server_file.model import Allocation, Check, Server, ServerFile
 from cluster.server_file.passwords import mask_passwords
@@ -22,6 +21,7 @@ from cluster.server_file.tokens import mask_arguments
 from cluster.telemetry.event_types.servers import ServerInfo, ServerPort
 from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.user_systems.programs import postgres_sockets
 from cluster.user_systems.protocol.control import ProblemKind, ServerSetup, adapter_process_name
 from cluster.user_systems.targets import MessageNodes
 

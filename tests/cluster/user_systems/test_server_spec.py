@@ -216,6 +216,7 @@ PRESET_CHANGES = {
     "more-ports": 'ports = ["client", "metrics"]',
     "default-auth": 'init = ["initdb", "{data}/pg"]',
     "tls": 'extra_args = ["-c", "ssl=on"]',
+    "default-auth-tls": 'init = ["initdb", "{data}/pg"]\nextra_args = ["-c", "ssl=on"]',
     "wrapper": 'command = ["sh", "-c", "exec postgres -D {data}/pg -p {client}"]',
 }
 
@@ -246,7 +247,7 @@ def test_postgres_without_a_private_network_moves_to_a_socket_file(build_postgre
     assert (file.private_nodes, file.socket_nodes) == (("n1",), ())
 
 
-@pytest.mark.parametrize("name", ["tls", "wrapper", "postgres-drill", "patroni", "patroni-drill"])
+@pytest.mark.parametrize("name", ["tls", "default-auth-tls", "wrapper", "postgres-drill", "patroni", "patroni-drill"])
 def test_postgres_that_cannot_be_protected_needs_consent(build_postgres, monkeypatch, name):
     with pytest.raises(EnvironmentFailed, match=r"could run programs through .* set FAULTLINE_TRUST_ACCOUNTS=1"):
         build_postgres(name)

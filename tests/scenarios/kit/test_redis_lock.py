@@ -3,7 +3,6 @@
 import asyncio
 import os
 import stat
-import subprocess
 from contextlib import closing
 from pathlib import Path
 
@@ -68,10 +67,11 @@ async def test_lock_opened_during_a_crash_waits_for_the_restart(tmp_path: Path) 
         async with await asyncio.start_server(reset, "127.0.0.1", server.port):
             opening = asyncio.create_task(RedisLock.open(server.url, "run:"))
             await was_reset.wait()
-        with subprocess.Popen(server.argv, stdout=subprocess.DEVNULL) as restarted:
-            try:
-                lock = await opening
-                assert await lock.acquire("order-1", "w1", LONG_MS) == 1
-                await lock.close()
-            finally:
-                restarted.kill()
+        restarted = await asyncio.create_subprocess_exec(*server.argv, stdout=asyncio.subprocess.DEVNULL)
+        try:
+            lock = await opening
+            assert await lock.acquire("order-1", "w1", LONG_MS) == 1
+            await lock.close()
+        finally:
+            restarted.kill()
+            await restarted.wait()
