@@ -90,7 +90,8 @@ def find_installers(python: Path, folder: Path) -> Iterator[Installer]:
     environ = installer_environ(os.environ)
     uv = shutil.which("uv")
     if uv and command_succeeds([uv, "--version"]):
-        yield Installer("uv", (uv, "pip", "install", "--python", str(python), *locked), environ)
+        # In the checkout's project, uv would apply the lock's constraints, which have no hashes.
+        yield Installer("uv", (uv, "pip", "install", "--project", "/", "--python", str(python), *locked), environ)
     pip = pip_command(python, folder)
     command = (*pip, "install", "--no-compile", "--disable-pip-version-check", "--no-input", *locked)
     yield Installer("pip", command, environ | pip_settings(pip))
