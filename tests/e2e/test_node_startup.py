@@ -14,7 +14,7 @@ from tests.e2e import cli_process
 from tests.programs import needs, require
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
-COMMANDS = {"own": ("own", "--headless", "--init-timeout", "30s"), "sim": ("sim", "--seeds", "0..0")}
+COMMANDS = {"own": ("own", "--headless"), "sim": ("sim", "--seeds", "0..0")}
 TYPESCRIPT = "const delay: number = 5; setTimeout(console.log, delay, 'typed'); process.stdin.resume();"
 
 
@@ -23,6 +23,7 @@ def fail_to_start(runtime, command, *arguments):
     done = cli_process.faultline(
         runtime,
         *COMMANDS[command],
+        "--init-timeout=30s",
         *arguments,
         "-w",
         "echo",
@@ -48,6 +49,7 @@ def test_syntax_error_in_a_module_names_the_file_line_and_python_version(runtime
 def test_stderr_of_a_silent_node_is_quoted(runtime, command):
     source = r"import sys; input(); print('unknown field: id\n', file=sys.stderr); sys.stdin.read()"
     error, log = fail_to_start(runtime, command, sys.executable, "-c", source)
+    assert "sent nothing for 30 s" in error
     assert 'its stderr ends with "unknown field: id"' in error
     assert log == "unknown field: id\n\n"
 

@@ -92,18 +92,19 @@ _PROGRAM_OPTIONS = {
     "[default: 20s, longer for slow servers, or until 3s after the script ends]",
     **dict.fromkeys(("clients", "topology", "availability", "consistency", "key_count"), ""),
     **dict.fromkeys(("max_txn_length", "max_writes_per_key", "leader", "ordered", "strict", "param"), ""),
-    "init_timeout": "Virtual time for a server to become ready.  [default: as in FILE.toml, or 30s]",
+    "init_timeout": "Virtual time for a node or server to become ready.  "
+    "[default: 10s; for servers, as in FILE.toml, or 30s]",
 }
 _SEARCH_OPTIONS = ("explore", "known", "effort", "no_shrink", "details", "pdb", "runtime", "watches", "invariants")
 _BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "zones", "keep_going")
 _OPTION_GROUPS = {
     "Common options": "--nodes --seeds --explore --faults --script --calm --jobs --runtime --details --json",
     "Failures": "--repro --known --out --page --stop --effort --no-shrink --pdb",
-    "Real servers": "--param --init-timeout --log-dir",
+    "Real servers": "--param --log-dir",
     "Built-in cluster": "--break --steps --gossip --set --zones --keep-going",
     "Workload of a PROGRAM": "--workload --for --rate --clients --topology --key-count --max-txn-length "
     "--max-writes-per-key",
-    "Checks of a PROGRAM": "--watch --invariant --consistency --availability --leader --strict",
+    "Checks of a PROGRAM": "--watch --invariant --consistency --availability --leader --strict --init-timeout",
     "Network of a PROGRAM": "--latency --latency-dist --ordered --node-count",
 }
 _SEEDS_MAX = 100_000_000

@@ -31,7 +31,7 @@ from tui.cli.user_paths import state_home
 # Of the earlier runs that passed, and again of all others. That is a day of work, in space that a laptop can spare.
 LOG_DIRS_KEPT = 50
 KEPT_BYTES_MAX = 1024**3
-SERVER_OPTIONS = ("param", "init_timeout", "log_dir")  # those of `faultline sim` that need a server file
+SERVER_OPTIONS = ("param", "log_dir")  # those of `faultline sim` that need a server file
 
 _LATENCY_MAX_US: Micros = 60 * SECOND
 _NODES_FILE_BYTES_MAX = 64 * 1024

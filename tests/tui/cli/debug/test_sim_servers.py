@@ -275,7 +275,7 @@ def test_opening_a_repro_starts_nothing(repro, capsys, monkeypatch):
         ("cache.toml --faults skwe", "did you mean 'skew'"),
         ("redis extra", "unexpected argument 'extra'"),
         ("node.py --param a=b", "--param applies only to a server file"),
-        ("--init-timeout 3s", "--init-timeout applies only to a server file"),
+        ("--init-timeout 3s", "--init-timeout applies only to a program"),
     ],
 )
 def test_unusable_option_is_refused(capsys, arguments, reason):
