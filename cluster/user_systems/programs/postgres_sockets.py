@@ -20,7 +20,7 @@ PORT_NAME: Final = "client"
 CONDITIONS: Final = "run `postgres -p {client}` directly, without TLS or its own pg_hba.conf"
 
 # A socket file has neither TLS nor `host` rules.
-_NEEDS_TCP: Final = re.compile(r"pg_hba|hba_file|\bssl ?= ?(?!off)")  # allow(prose): PostgreSQL's settings
+_NEEDS_TCP: Final = re.compile(r"pg_hba|hba_file|\bssl *=(?! *off)")  # allow(prose): PostgreSQL's settings
 _PARENT: Final = Path("/tmp")  # TMPDIR may be too long for a socket's path, or closed to the server's account
 
 
