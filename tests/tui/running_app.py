@@ -1,6 +1,6 @@
 """Runs the dashboard against a fake session and inspects its panes."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
 from textual.pilot import Pilot
@@ -38,6 +38,13 @@ async def painted(pilot: Pilot[None]) -> None:
     app = pilot.app
     assert isinstance(app, FaultlineApp)
     await wait_until_painted(app, pilot)
+
+
+async def until(pilot: Pilot[None], condition: Callable[[], object]) -> None:
+    """Wait for a condition, and then for the repaint. A screen that a worker has just pushed has no panes yet."""
+    while not (pilot.app.screen.is_mounted and condition()):
+        await pilot.pause()
+    await painted(pilot)
 
 
 def text_of(app: FaultlineApp, pane: str) -> str:

@@ -1,6 +1,5 @@
 """Key 4: the message timeline of a running lab, for operators, observers and replays."""
 
-import asyncio
 import random
 from collections.abc import Callable
 from pathlib import Path
@@ -25,7 +24,7 @@ from cluster.telemetry.tracing.turns import FIELDS
 from tests.cluster.telemetry.sample_events import fault
 from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
-from tests.tui.running_app import dashboard, painted, text_of, toasts
+from tests.tui.running_app import dashboard, painted, text_of, toasts, until
 from tests.tui.sample_raft_gossip import healthy, split_brain
 from tui.app import FaultlineApp
 from tui.cli.lab.dashboard import _collect_trace
@@ -73,13 +72,6 @@ class TracedSession(FakeSession):
 def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(polling_timeline, "REDRAW_INTERVAL_S", 0.01)
     monkeypatch.setattr(timeline_tab, "READ_ONLY_CLIENT_WAIT_S", 0.5)
-
-
-async def until(pilot: Pilot[None], condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(20):
-        while not condition():
-            await pilot.pause()
-    await painted(pilot)
 
 
 async def open_timeline(app: FaultlineApp, session: TracedSession, pilot: Pilot[None]) -> None:

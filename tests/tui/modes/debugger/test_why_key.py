@@ -29,8 +29,8 @@ from cluster.telemetry.view import EMPTY
 from tests.cluster.debugger.live_reports import START_US, events, loss_report, note_of
 from tests.cluster.debugger.runs import election_wins, traced_run
 from tests.marks import slow_except
-from tests.tui.modes.debugger.test_timeline_tab import TracedSession, until
-from tests.tui.running_app import dashboard, painted, text_of, toasts
+from tests.tui.modes.debugger.test_timeline_tab import TracedSession
+from tests.tui.running_app import dashboard, painted, text_of, toasts, until
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.debugger import why_key
 from tui.modes.debugger.panes import selection

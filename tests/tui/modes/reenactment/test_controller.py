@@ -21,7 +21,7 @@ from cluster.telemetry.event_types.traffic import KIND_USER_NODES
 from cluster.telemetry.events import FaultBegan, FaultEnded, RoleReported, SupervisorTick
 from cluster.telemetry.history.history_line import HistoryLine
 from tests.cluster.sim.test_zones import build_setup
-from tests.tui.running_app import dashboard, painted, text_of, toasts
+from tests.tui.running_app import dashboard, painted, text_of, toasts, until
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.debugger import lab_keys
 from tui.modes.debugger.panes import selection
@@ -72,13 +72,6 @@ def replay(tmp_path, monkeypatch):
         await playback.close()
 
     return open_at_end
-
-
-async def until(pilot, condition):
-    """Wait without a deadline, because the worker has a low priority."""
-    while not condition():
-        await pilot.pause()
-    await painted(pilot)
 
 
 async def reenact(app, pilot):
