@@ -137,7 +137,7 @@ class ServerConnection(Relay):
         return self._is_selected[fault.fault_id]
 
     def _set_dropping(self, end: RelayEnd, is_dropping: bool) -> None:
-        if end is self.target_end and self.entrance.route.socket_path:
+        if end is self.target_end and self.entrance.route.socket_path:  # a socket file has no packets to drop
             return
         if (is_dropping or end in self._droppers) and (connection := end.connection) is not None:
             self._droppers.setdefault(end, PacketDropper(connection, is_connection=True)).set_active(is_dropping)

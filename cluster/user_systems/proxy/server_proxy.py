@@ -100,7 +100,7 @@ class ServerProxy:
         """Forward the TCP and UDP traffic for a server's port. Raise `EnvironmentFailed` if binding fails."""
         entrances = list_entrances(route, self._networks)
         listener = self._listeners[route.endpoint] = Listener(entrances, self._front_end, self._admit)
-        if not route.socket_path:
+        if not route.socket_path:  # otherwise the server's own UDP port would be relayed to itself
             for entrance in entrances:
                 self.datagrams.listen(entrance)
         if route.is_attached:
