@@ -6,12 +6,16 @@ user takes the same block. The kernel releases the lock when the lab exits, even
 """
 
 import errno
+import os
 import socket
 from collections.abc import Iterable
+from contextlib import suppress
 from itertools import islice
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime.platform.sockets import ephemeral_ports
+
+FIRST_PORT_VARIABLE = "FAULTLINE_FIRST_PORT"
 
 _PORT_MIN = 15_000
 _PORT_MAX = 65_535
@@ -54,10 +58,19 @@ def _list_block_starts(ephemeral: range) -> list[int]:
     """Return the first port of every block, with the blocks outside the ephemeral range first."""
     # An outgoing connection could take an ephemeral port after it was found to be free and before the node binds it.
     # Such ports may be unavoidable, though: on some machines the ephemeral range is 1024 to 65535.
+    preferred = _read_first_port()
     return sorted(
         range(_PORT_MIN, _PORT_MAX - _PORTS_PER_BLOCK, _PORTS_PER_BLOCK),
-        key=lambda first: _block_overlaps(first, ephemeral),
+        key=lambda first: (_block_overlaps(first, ephemeral), first < preferred),
     )
+
+
+def _read_first_port() -> int:
+    text = os.environ.get(FIRST_PORT_VARIABLE, "").strip() or str(_PORT_MIN)
+    with suppress(ValueError):
+        if _PORT_MIN <= int(text) <= _PORT_MAX:
+            return int(text)
+    raise UsageError(f"{FIRST_PORT_VARIABLE} must be a port between {_PORT_MIN} and {_PORT_MAX}, not {text!r}")
 
 
 def _block_overlaps(first_port: int, ephemeral: range) -> bool:

@@ -2,11 +2,12 @@
 
 import socket
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from cluster.core.errors import EnvironmentFailed, FaultlineError
+from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError
 from cluster.processes import ports
 from cluster.runtime.platform import sockets
 from cluster.runtime.platform.sockets import ephemeral_ports
@@ -109,6 +110,23 @@ def test_the_systems_own_ports(ephemeral: Path, content: str | None, known: tupl
     if content is not None:
         ephemeral.write_text(content)
     assert ephemeral_ports() == range(known[0], known[1] + 1)
+
+
+@pytest.mark.parametrize(("first_port", "block"), [("", 15_000), ("15128", 15_128), (" 20000 ", 20_120)])
+def test_search_begins_at_the_first_port(ephemeral, monkeypatch, first_port, block):
+    ephemeral.write_text("32768 60999")
+    monkeypatch.setenv(ports.FIRST_PORT_VARIABLE, first_port)
+    monkeypatch.setattr(ports, "_lock_block", lambda port: socket.socket())  # other labs decide which block is free
+    monkeypatch.setattr(ports, "is_free", lambda port: True)
+    with closing(ports.allocate(2)) as allocated:
+        assert allocated.ports == (block + 1, block + 2)
+
+
+@pytest.mark.parametrize("first_port", ["14999", "65536", "20k"])
+def test_invalid_first_port_is_rejected(monkeypatch, first_port):
+    monkeypatch.setenv(ports.FIRST_PORT_VARIABLE, first_port)
+    with pytest.raises(UsageError, match=f"FAULTLINE_FIRST_PORT must be .* 15000 and 65535, not '{first_port}'"):
+        ports.allocate(1)
 
 
 def test_ports_above_the_ephemeral_range_are_used(ephemeral: Path) -> None:
