@@ -5,12 +5,14 @@ import os
 import random
 import subprocess
 import sys
+from itertools import pairwise
 from types import SimpleNamespace
 
 import psutil
 import pytest
 from xdist.remote import Producer
 
+from cluster.processes.ports import FIRST_PORT_VARIABLE
 from tests import costs, workers
 from tests.costs import Cost
 from tests.groups import Group, Stage
@@ -182,3 +184,18 @@ def test_workers_import_each_file_once_between_them(total):
     shares = [workers.select_share(files, number, total) for number in range(total)]
     assert [file for share in shares for file in share] == files
     assert max(map(len, shares)) - min(map(len, shares)) <= 1
+
+
+@pytest.mark.parametrize("total", [1, 6, 18])
+def test_workers_and_consecutive_tests_get_different_ports(total, monkeypatch):
+    monkeypatch.setenv(FIRST_PORT_VARIABLE, "")
+    used = set()
+    for number in range(total):
+        plugin = workers.SeparatePorts(number, total)
+        first_ports = []
+        for _ in range(100):
+            plugin.pytest_runtest_setup()
+            first_ports.append(os.environ[FIRST_PORT_VARIABLE])
+        assert all(earlier != later for earlier, later in pairwise(first_ports))
+        assert used.isdisjoint(first_ports)
+        used.update(first_ports)

@@ -8,15 +8,17 @@ Invariants:
 - A worker runs no real-time test after a deterministic one, because only root can raise a priority again.
 - A test of the stage `ALONE` runs beside no other real-time test.
 - A group stays on one worker, unless another worker has nothing else to do.
+- Each worker has its own ports, so that a client that outlasts its server cannot disturb another worker's lab.
 """
 
 import fcntl
 import importlib
+import itertools
 import json
 import os
 import zlib
 from collections import deque
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -26,6 +28,7 @@ from xdist.remote import Producer
 from xdist.scheduler import LoadScheduling
 from xdist.workermanage import WorkerController
 
+from cluster.processes.ports import FIRST_PORT_VARIABLE, PORTS_PER_LAB_MAX
 from tests.costs import Cost
 from tests.groups import Group, Stage, classify
 from tests.tiers import PREFLIGHT, choose_markers, is_default_run
@@ -39,6 +42,9 @@ REAL_TIME_SHARE = 0.5
 _UNRECORDED_COST = Cost(wall_s=10, cpu_s=5)
 _NICENESS_MAX = 19
 _BACKGROUND_TIMEOUT_FACTOR = 3  # at the lowest priority, a test often waits for a core for 80% of its time
+# The first port of each block that the workers share out. The lower ones are for the tests that clear the environment.
+# A clustered Redis also binds its port plus 10,000, which must stay below Linux's ephemeral range.
+_PORT_BLOCKS = range(15_768, 22_640, PORTS_PER_LAB_MAX + 1)
 
 
 def count(config: pytest.Config) -> int:
@@ -53,15 +59,30 @@ def count(config: pytest.Config) -> int:
 def prepare(session: pytest.Session, plan_path: Path) -> None:
     """Set up a worker that has collected the tests."""
     plan = [classify(item) for item in session.items]
-    if session.config.workerinput["workerid"] == "gw0":
+    number = int(session.config.workerinput["workerid"].removeprefix("gw"))
+    if number == 0:
         plan_path.write_text(json.dumps(plan))  # for the scheduler, to which xdist passes only the ids
+    session.config.pluginmanager.register(SeparatePorts(number, session.config.workerinput["workercount"]))
     if not is_default_run(session.config) and any(group.stage is not Stage.DETERMINISTIC for group in plan):
         session.config.pluginmanager.register(BackgroundPriority())
 
 
-def select_share(files: list[str], number: int, total: int) -> list[str]:
-    """Return one of `total` parts, counted from 0. Neighbors stay together, because they share their imports."""
-    return files[len(files) * number // total : len(files) * (number + 1) // total]
+def select_share[T](items: Sequence[T], number: int, total: int) -> Sequence[T]:
+    """Return one of `total` parts, counted from 0. Neighbors stay together, because such files share their imports."""
+    return items[len(items) * number // total : len(items) * (number + 1) // total]
+
+
+class SeparatePorts:
+    """A plugin that gives each test ports from its worker's share, and other ones than the previous test had."""
+
+    def __init__(self, number: int, total: int) -> None:
+        share = select_share(_PORT_BLOCKS, number % total, total)  # a crashed worker's successor has a higher number
+        starts = share[: len(share) // 2 + 1]  # a test can need several blocks
+        self._first_ports = itertools.cycle(starts or _PORT_BLOCKS)
+
+    @pytest.hookimpl(tryfirst=True)  # before the fixtures
+    def pytest_runtest_setup(self) -> None:
+        os.environ[FIRST_PORT_VARIABLE] = str(next(self._first_ports))
 
 
 class CollectionTurns:
