@@ -68,8 +68,11 @@ def _draw_latency(name: str, latency_us: Micros | None) -> list[Span]:
 
 def _draw_bar(parts: Sequence[LatencyPart], width: int, scale_us: Micros) -> list[Span]:
     spans: list[Span] = []
+    gap = 0  # after a label that reaches the end of its part
     for label, duration_us in parts:
         cells = width * duration_us // scale_us  # by itself, so that equal parts look equal in every row
-        text = label.fitted(cells)
-        spans.append(Span(text.center(cells), label.style))
+        text = label.fitted(cells - gap).center(cells - gap).rjust(cells)
+        spans.append(Span(text, label.style))
+        if text:
+            gap = 0 if text.endswith(" ") else 1
     return spans
