@@ -47,7 +47,10 @@ from cluster.user_systems.servers.monitor import list_listeners
 from cluster.user_systems.servers.short_connections import ShortConnectionDetector
 from cluster.user_systems.targets import kind_of
 
-_USERS_ADVICE = "to allow it, pass --allow-other-users, or set allow_other_users in the server file or in Lab()"
+_USERS_ADVICE = (
+    "to let every account on this machine use the servers, pass --allow-other-users, "
+    "or set allow_other_users in the server file or in Lab()"
+)
 _REFUSAL_TEXTS = {
     Refusal.OTHER_USER: f"the proxy refused a connection from another user's process; {_USERS_ADVICE}",
     Refusal.UNKNOWN_USER: (
