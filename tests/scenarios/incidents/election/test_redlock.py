@@ -36,6 +36,10 @@ class PatientLock:
         return call
 
 
+def start_process(server: embedded.Server) -> subprocess.Popen[bytes]:
+    return subprocess.Popen(server.argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+
 @pytest.fixture
 def processes() -> list[subprocess.Popen[bytes]]:
     """The server processes, in order."""
@@ -49,9 +53,7 @@ def servers(tmp_path: Path, processes: list[subprocess.Popen[bytes]]) -> Iterato
     for folder in folders:
         folder.mkdir()
     servers = [embedded.configure_server(folder, port) for folder, port in zip(folders, allocated.ports, strict=True)]
-    processes += [
-        subprocess.Popen(server.argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for server in servers
-    ]
+    processes += map(start_process, servers)
     yield servers
     for process in processes:
         process.kill()
@@ -119,6 +121,30 @@ async def test_lock_works_with_a_minority_down(
     late = await Redlock.open([server.url for server in servers], "run:")
     assert await redlock_of(late._servers, down=1).acquire("order-1", "w2", LONG_MS) == NO_TOKEN
     await late.close()
+
+
+async def test_opening_waits_for_a_majority(
+    locks: list[RedisLock], servers: list[embedded.Server], processes: list[subprocess.Popen[bytes]]
+) -> None:
+    attempts = asyncio.Semaphore(0)
+
+    def reset(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.transport.abort()
+        attempts.release()
+
+    for process in processes[:2]:
+        process.kill()
+        process.wait()
+    async with await asyncio.start_server(reset, "127.0.0.1", servers[1].port):
+        opening = asyncio.create_task(Redlock.open([server.url for server in servers], "run:"))
+        async with asyncio.timeout(60):
+            for _ in range(3):  # by then, the healthy server has normally responded
+                await attempts.acquire()
+        assert not opening.done()
+    processes.append(start_process(servers[1]))
+    lock = await opening
+    assert await redlock_of(lock._servers, down=1).acquire("order-1", "w1", LONG_MS) == NO_TOKEN
+    await lock.close()
 
 
 async def test_without_a_majority_there_is_no_lock(
