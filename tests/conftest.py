@@ -17,7 +17,7 @@ os.environ.setdefault("FAULTLINE_NATIVE", "0")
 # Without namespaces, Patroni and the PostgreSQL drill would not even load.
 os.environ.setdefault("FAULTLINE_TRUST_ACCOUNTS", "1")
 
-from tests import costs, programs, shards, tiers, workers
+from tests import costs, late_connections, programs, shards, tiers, workers
 
 # A per-example deadline would fail on a busy machine. Each test still has pytest's timeout.
 hypothesis.settings.register_profile("faultline", deadline=None, print_blob=True)
@@ -47,6 +47,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("--shard") and config.getoption("--third"):
         raise pytest.UsageError("--shard and --third both divide the slow tests; use one of them")
+    late_connections.close_late_connections()
     config.option.markexpr = tiers.choose_markers(config)
     config.addinivalue_line("markers", "needs(*programs): requires external programs; see tests/programs.py")
     config.pluginmanager.register(costs.Meter())
