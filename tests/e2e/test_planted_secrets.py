@@ -347,9 +347,11 @@ async def test_viewer_of_a_shared_lab_receives_no_part_of_a_secret(user, termina
     link = r"http://127\.0\.0\.1:\d+/#[0-9a-f]{32}"
     async with connect(re.search(link, terminal.until("Browser links", link))[0]) as viewer:
         terminal.press("Enter")
+        terminal.until("operations ok", gone="Browser links")  # a viewer cannot see when that dialog closes
         await viewer.wait_for_text("operations ok")
         terminal.press("Enter")  # the node's details have its log
         await viewer.wait_for_text("lengths 27 27 27 ***")
+        terminal.until("lengths")
         terminal.press("Escape")
         terminal.until(gone="lengths")
         terminal.type_line(f"/{SECRETS['node_option']}")
