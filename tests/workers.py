@@ -37,8 +37,8 @@ _HOST_CORES = os.process_cpu_count() or 1
 # Each worker spends several seconds on collection, so using more cores gains nothing.
 CORES = min(8, _HOST_CORES)
 # The share of the cores that real-time tests may use on average. The rest absorbs their bursts. It also leaves
-# room for a slower machine, on which they use about a third more than `costs.csv` says.
-REAL_TIME_SHARE = 0.5
+# room for a slower machine: on a shared host, they use about twice as much as `costs.csv` says.
+REAL_TIME_SHARE = 0.4
 _UNRECORDED_COST = Cost(wall_s=10, cpu_s=5)
 _NICENESS_MAX = 19
 _BACKGROUND_TIMEOUT_FACTOR = 3  # at the lowest priority, a test often waits for a core for 80% of its time
