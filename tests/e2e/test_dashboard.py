@@ -69,8 +69,9 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
     screen = t.until(
         rf"★ n\d leads term \d+ +φ {minority} suspected by most +◉ {rumor} +✓ data safe",
         f"(○ no rumor.*){{{5 - reached}}}",
-        # An earlier entry, such as one about a slow start, can leave room for only one row.
-        r"\d\d partition n\d,n\d \| rest( →|.*\n(.*├.*\n)*.*[├└]) .*s ★ n\d becomes leader",
+        # Other entries, such as an election after a host stall, can leave room for only one row, or a part of it. The
+        # faults screen, below, always has the whole entry.
+        r"\d\d partition n\d,n\d \| rest(( →|.*\n(.*├.*\n)*.*[├└]) .*s ★ n\d becomes leader| → .* … +active)",
     )
     assert any("PARTITION" in "".join(column) for column in zip_longest(*screen.splitlines(), fillvalue=" ")), screen
     t.press("H")
